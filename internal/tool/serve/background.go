@@ -54,7 +54,7 @@ func Spawn(files LogFiles, args ...string) (pid int, started bool, err error) {
 	if err != nil {
 		return 0, false, err
 	}
-	if err := rotate(files.Out); err != nil {
+	if err := rotate(files.Out, keptLogs); err != nil {
 		return 0, false, err
 	}
 	out, err := openLog(files.Out)
@@ -114,7 +114,8 @@ func (p *process) attachToParent() {
 	p.statePipe = os.NewFile(parentPipeFD, "parent")
 	p.out = &logFile{path: out, maxSize: maxLogSize, redirectStderr: true}
 	if log != out {
-		p.out = io.MultiWriter(p.out, &logFile{path: log, maxSize: maxLogSize})
+		p.backgroundLog = &logFile{path: log, maxSize: maxLogSize}
+		p.out = io.MultiWriter(p.out, p.backgroundLog)
 	}
 	p.errOut = p.out
 }

@@ -57,6 +57,7 @@ type process struct {
 	statePipe   io.Writer // in the background, the pipe on which Spawn waits; else nil
 
 	systemProperties map[string]string // from the start script's variables
+	backgroundLog    *logFile          // the log of all runs; nil in the foreground
 
 	health          containerHealth
 	localCluster    *localServers // nil unless the process holds a whole cluster

@@ -25,11 +25,22 @@ func (p *process) followScript(script startscript.Script) (warnings []string, er
 	if err != nil {
 		warnings = append(warnings, "continuing without a log file: "+err.Error())
 	}
+	for _, f := range files {
+		if p.backgroundLog != nil && isSameFile(f.Path, p.backgroundLog.path) {
+			p.backgroundLog.keepAtLeast(f)
+		}
+	}
 	if len(copies) > 0 {
 		p.out = io.MultiWriter(copies, p.out)
 		p.errOut = io.MultiWriter(copies, p.errOut)
 	}
 	return warnings, cmp.Or(flagsErr, schema.RestrictProviders(p.systemProperties))
+}
+
+func isSameFile(a, b string) bool {
+	infoA, errA := os.Stat(a)
+	infoB, errB := os.Stat(b)
+	return errA == nil && errB == nil && os.SameFile(infoA, infoB)
 }
 
 // ownOutputs returns the files that get the log in any case. A unit may send standard output to server.log.
@@ -88,6 +99,7 @@ func openLogCopies(files []startscript.LogFile, inUse []os.FileInfo) (copies log
 			inUse = append(inUse, info)
 		}
 		file := &logFile{path: f.Path, maxSize: maxLogSize}
+		file.keepAtLeast(f)
 		copies = append(copies, logCopy{file: file, prefix: []byte(f.Prefix), threshold: levelRank(f.Threshold)})
 	}
 	return copies, firstErr

@@ -23,6 +23,7 @@ type LogFile struct {
 	Path      string
 	Prefix    string // of the lines that belong in the file, after their time and level
 	Threshold string // the lowest level, such as WARN; empty for all
+	logconfig.Rotation
 }
 
 // logger is one of Apache's loggers, with the prefix of Kalda's lines on the same subject.
@@ -185,7 +186,7 @@ func (c *Command) configuredLogFiles(path string, properties map[string]string) 
 			return nil, err
 		}
 		for _, a := range appenders {
-			files = append(files, LogFile{Path: a.File, Prefix: l.prefix, Threshold: a.Threshold})
+			files = append(files, LogFile{a.File, l.prefix, a.Threshold, a.Rotation})
 		}
 	}
 	return files, nil

@@ -141,7 +141,8 @@ func (c *Config) addOptions(appender string, parent *element) {
 		switch {
 		case e.tag == "param":
 			c.setOption(appender, e.get("name"), e.get("value"))
-		case e.tag == "filters":
+		case e.tag == "filters", e.tag == "policies", e.tag == "defaultrolloverstrategy",
+			strings.HasSuffix(e.tag, "policy"):
 			c.addOptions(appender, e)
 		case e.tag == "thresholdfilter" || strings.HasSuffix(e.get("class"), ".ThresholdFilter"):
 			c.setOption(appender, "threshold", e.get("level"))

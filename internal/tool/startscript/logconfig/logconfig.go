@@ -1,5 +1,5 @@
 // Package logconfig finds the log files in a configuration of Log4j 1, Log4j 2 or Logback, written as
-// properties, XML, YAML or JSON. It reads no layouts, loggers' levels or rolling policies, and opens no file.
+// properties, XML, YAML or JSON. It reads no layouts, loggers' levels or schedules, and opens no file.
 package logconfig
 
 import (
@@ -8,7 +8,9 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/kalda/kalda/internal/format/textfile"
@@ -37,21 +39,31 @@ type Lookup struct {
 type Appender struct {
 	File      string // empty for another kind of destination
 	Threshold string // the lowest level; empty for all
+	Rotation
 }
+
+// Rotation has the limits of an appender that rolls by size. Zero means that a limit is not set.
+type Rotation struct {
+	MaxSize int64 // bytes
+	Kept    int   // older files
+}
+
+// appenderOptions are those of an Appender, as they are written.
+type appenderOptions struct{ file, threshold, maxSize, kept string }
 
 // Config is a logging configuration. Its values still have their ${...} references.
 type Config struct {
 	lookup    Lookup
 	isLog4j1  bool // system properties override the file's variables
 	variables map[string]string
-	appenders map[string]Appender
+	appenders map[string]appenderOptions
 	loggers   map[string][]string // each value lists names of appenders, with commas
 }
 
 // Parse reads a configuration. The file's name selects the syntax.
 func Parse(name string, data []byte, lookup Lookup) (*Config, error) {
 	c := &Config{
-		lookup: lookup, variables: map[string]string{}, appenders: map[string]Appender{},
+		lookup: lookup, variables: map[string]string{}, appenders: map[string]appenderOptions{},
 		loggers: map[string][]string{},
 	}
 	var err error
@@ -129,9 +141,15 @@ func (c *Config) setOption(appender, option, value string) {
 	a := c.appenders[appender]
 	switch strings.ToLower(option) {
 	case "file", "filename", "rollingpolicy.activefilename":
-		a.File = value
+		a.file = value
 	case "threshold":
-		a.Threshold = value
+		a.threshold = value
+	}
+	switch strings.ToLower(option[strings.LastIndex(option, ".")+1:]) { // A policy's name may precede these.
+	case "maxfilesize", "size":
+		a.maxSize = value
+	case "maxbackupindex", "maxindex", "maxhistory", "max":
+		a.kept = value
 	}
 	c.appenders[appender] = a
 }
@@ -155,13 +173,13 @@ func (c *Config) FileAppenders(logger string) (files []Appender, err error) {
 			}
 			seen[name] = true
 			lists = append(lists, c.loggers[wrapperPrefix+name]...)
-			file, err := c.expand(c.appenders[name].File)
+			file, err := c.expand(c.appenders[name].file)
 			if err != nil {
 				return nil, err
 			}
-			threshold, _ := c.expand(c.appenders[name].Threshold) // Without one, the file gets all lines.
+			threshold, _ := c.expand(c.appenders[name].threshold) // Without one, the file gets all lines.
 			if file != "" {
-				files = append(files, Appender{File: file, Threshold: strings.ToUpper(threshold)})
+				files = append(files, Appender{file, strings.ToUpper(threshold), c.rotation(c.appenders[name])})
 			}
 		}
 		if len(files) > maxFiles {
@@ -169,6 +187,20 @@ func (c *Config) FileAppenders(logger string) (files []Appender, err error) {
 		}
 	}
 	return files, nil
+}
+
+// rotation leaves out a limit that it cannot read.
+func (c *Config) rotation(a appenderOptions) (r Rotation) {
+	kept, _ := c.expand(a.kept)
+	r.Kept, _ = strconv.Atoi(kept)
+	size, _ := c.expand(a.maxSize)
+	parts := regexp.MustCompile(`^(\d{1,12}(?:\.\d+)?) *([KMG]?)B?$`).FindStringSubmatch(strings.ToUpper(size))
+	if parts != nil {
+		number, _ := strconv.ParseFloat(parts[1], 64)
+		unit := map[string]float64{"": 1, "K": 1 << 10, "M": 1 << 20, "G": 1 << 30}[parts[2]]
+		r.MaxSize = int64(min(number*unit, 1<<60))
+	}
+	return r
 }
 
 // expand replaces the ${...} references in a value, the innermost first.

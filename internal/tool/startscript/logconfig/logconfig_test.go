@@ -43,7 +43,7 @@ func rootFiles(name, text string) ([]Appender, error) {
 func TestEachSyntax(t *testing.T) {
 	for name, sample := range samples {
 		for _, text := range []string{sample, "\ufeff" + strings.ReplaceAll(sample, "\n", "\r\n")} {
-			if got, err := rootFiles(name, text); !slices.Equal(got, []Appender{{"/flag/a.log", "WARN"}}) {
+			if got, err := rootFiles(name, text); !slices.Equal(got, []Appender{{File: "/flag/a.log", Threshold: "WARN"}}) {
 				t.Errorf("%s: %v, %v", name, got, err)
 			}
 		}
