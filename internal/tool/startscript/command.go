@@ -15,6 +15,8 @@ import (
 // maxFlags bounds a command line, including the contents of its files.
 const maxFlags = 1 << 16
 
+const securityManager = "java.security.manager"
+
 // Command is the command line that a script would give to Java, with the flags that Java adds by itself.
 type Command struct {
 	script   Script
@@ -37,7 +39,11 @@ func (s Script) Read(getenv func(string) string) (*Command, error) {
 		if name == debugVariable && getenv("KAFKA_DEBUG") == "" {
 			continue
 		}
-		flags, err := readVariable(name, getenv(name))
+		read := readVariable
+		if slices.Contains(foreign, name) {
+			read = readForeignVariable
+		}
+		flags, err := read(name, getenv(name))
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", name, err))
 		}
@@ -64,6 +70,17 @@ func readVariable(name, value string) (flags []flag, err error) {
 		return nil, err
 	}
 	return expandFiles(flags, "-XX:VMOptionsFile=", textfile.SplitWords)
+}
+
+// readForeignVariable opens no files and drops the security manager. Neither has ever had an effect in such a
+// variable, which may be meant for another server on the machine.
+func readForeignVariable(_, value string) (flags []flag, _ error) {
+	for _, f := range splitScriptVariable(value) {
+		if property, _ := f.property(); property != securityManager {
+			flags = append(flags, f)
+		}
+	}
+	return flags, nil
 }
 
 // expandFiles replaces each flag that is the prefix and a path with the words of that file.
@@ -110,6 +127,14 @@ func (c *Command) dropWeakeningFlags(foreign []string) {
 			fmt.Sprintf("-D%s in %s is ignored, as by Apache's %s: another variable sets it", name, f.variable, c.script))
 		return true
 	})
+	for _, f := range c.flags {
+		name, value := f.property()
+		key, isSetting := strings.CutPrefix(name, "zookeeper.")
+		if isForeign(f) && isSetting && apache[name] != value && zoocfg.CouldWeaken(key, value) {
+			c.warnings = append(c.warnings,
+				fmt.Sprintf("-D%s may widen access: Kalda reads %s, but Apache's %s does not", name, f.variable, c.script))
+		}
+	}
 }
 
 func couldWeaken(property, value string) bool {
@@ -155,7 +180,7 @@ func (c *Command) Variables() (names []string) {
 // enforce. The flags for TLS and logins are checked by the code that uses them.
 func (s Script) ReadServer(getenv func(string) string) (*Command, error) {
 	c, err := s.Read(getenv)
-	manager, isSet := c.Properties()["java.security.manager"]
+	manager, isSet := c.Properties()[securityManager]
 	if err == nil && isSet && manager != "allow" && manager != "disallow" {
 		err = errors.New("-Djava.security.manager is not supported: Kalda cannot enforce a Java security policy; restrict the process with the operating system, and remove the flag")
 	}
