@@ -97,7 +97,7 @@ func (s *Security) loadTLS(p map[string]string, log *slog.Logger) error {
 		options.TrustStore = certs.Store{Path: path, Password: p["javax.net.ssl.trustStorePassword"]}
 	}
 	options.Log = log
-	options.JVM = certs.JVMSettingsOf(p)
+	options.JVM = certs.JVMSettingsOf(p).ForZooKeeper()
 	provider, err := certs.New(options)
 	if err != nil {
 		return fmt.Errorf("zookeeper.ssl.*: %w", err)

@@ -69,6 +69,14 @@ func JVMSettingsOf(properties map[string]string) JVMSettings {
 	}
 }
 
+// ForZooKeeper drops the defaults that Apache ZooKeeper never uses on its client and quorum connections,
+// because it has its own.
+func (s JVMSettings) ForZooKeeper() JVMSettings {
+	s.server.protocols, s.server.suites = nil, nil
+	s.client.protocols, s.client.suites = nil, nil
+	return s
+}
+
 // policyFor follows Java: the protocols and suites are defaults, which the options replace.
 func (l jvmLists) policyFor(o *Options) (policy, error) {
 	protocols, suites := o.Protocols, o.CipherSuites
@@ -76,7 +84,8 @@ func (l jvmLists) policyFor(o *Options) (policy, error) {
 		protocols = l.protocols
 	}
 	if len(suites) == 0 {
-		suites = l.suites
+		// Java skips the names that it does not know, such as OpenSSL's.
+		suites = slices.DeleteFunc(slices.Clone(l.suites), func(name string) bool { return !isSuiteName(name) })
 	}
 	p, err := newPolicy(protocols, suites)
 	if err != nil {

@@ -17,6 +17,7 @@ func TestJVMSettingsRestrictTheHandshake(t *testing.T) {
 		{"namedGroups", "ffdhe2048, x25519, secp256r1", true},
 		{"namedGroups", "secp384r1", false},
 		{"server.protocols", "TLSv1.3", false},
+		{"server.cipherSuites", "ECDHE-RSA-AES128-GCM-SHA256", true},
 		{"client.protocols", "TLSv1.3", true},
 		{"server.cipherSuites", "TLS_AES_256_GCM_SHA384", false},
 	} {
@@ -30,4 +31,12 @@ func TestJVMSettingsRestrictTheHandshake(t *testing.T) {
 		}
 	}
 	expect(t, certs.CheckSystemProperties(map[string]string{"jdk.tls.server.SignatureSchemes": "ed25519"}), "not supported")
+}
+
+func TestZooKeeperHasItsOwnDefaults(t *testing.T) {
+	jvm := certs.JVMSettingsOf(map[string]string{
+		"jdk.tls.client.protocols": "TLSv1.2", "jdk.tls.server.cipherSuites": "TLS_AES_128_GCM_SHA256",
+	}).ForZooKeeper()
+	must(certs.New(certs.Options{JVM: jvm, CipherSuites: []string{"TLS_AES_128_GCM_SHA256"}}))
+	must(certs.New(certs.Options{JVM: jvm, Protocols: []string{"TLSv1.2"}}))
 }

@@ -23,7 +23,7 @@ func newPolicy(protocols, suites []string) (p policy, err error) {
 	known, hasTLS12 := append(tls.CipherSuites(), tls.InsecureCipherSuites()...), false
 	for _, name := range suites {
 		name = strings.TrimSpace(name)
-		if !strings.HasPrefix(name, "TLS_") && !strings.HasPrefix(name, "SSL_") {
+		if !isSuiteName(name) {
 			return p, fmt.Errorf("%q is not a cipher suite name such as TLS_AES_128_GCM_SHA256", name)
 		}
 		i := slices.IndexFunc(known, func(s *tls.CipherSuite) bool { return s.Name == name })
@@ -41,6 +41,10 @@ func newPolicy(protocols, suites []string) (p policy, err error) {
 			strings.Join(suites, ","))
 	}
 	return p, nil
+}
+
+func isSuiteName(name string) bool {
+	return strings.HasPrefix(name, "TLS_") || strings.HasPrefix(name, "SSL_")
 }
 
 func parseProtocols(names []string) (versions []uint16, err error) {

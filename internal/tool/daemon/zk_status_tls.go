@@ -29,7 +29,7 @@ func (z *zkServerRun) statusTLSConfig(zoo *zoocfg.Config, host string) (*tls.Con
 	if err := cmp.Or(err, certs.CheckSystemProperties(flags)); err != nil {
 		return nil, err
 	}
-	options.JVM = certs.JVMSettingsOf(flags)
+	options.JVM = certs.JVMSettingsOf(flags).ForZooKeeper()
 	provider, err := certs.New(options)
 	if err != nil {
 		return nil, err

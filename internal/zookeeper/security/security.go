@@ -82,6 +82,7 @@ func (l *loader) loadHTTPS(prefix string, needCertificate, wantCertificate bool)
 	default:
 		options.ClientAuth = certs.ClientAuthNone
 	}
+	options.JVM = certs.JVMSettingsOf(l.z.Properties)
 	t := &TLS{Prefix: prefix, Options: options}
 	return t, l.loadStores(t)
 }
@@ -92,6 +93,7 @@ func (l *loader) loadTLS(prefix string, reverseDNS, verifyClients zksetting.Bool
 	if err != nil {
 		return nil, err
 	}
+	options.JVM = certs.JVMSettingsOf(l.z.Properties).ForZooKeeper()
 	t := &TLS{
 		Prefix: prefix, Options: options, reverseDNS: l.z.Bool(reverseDNS),
 		verifyClients: !options.SkipHostnameVerification && l.z.Bool(verifyClients),
@@ -104,7 +106,6 @@ func (l *loader) loadStores(t *TLS) (err error) {
 		return err
 	}
 	options := t.Options
-	options.JVM = certs.JVMSettingsOf(l.z.Properties)
 	switch {
 	case options.KeyStore.IsZero():
 		return fmt.Errorf("TLS is enabled, but %skeyStore.location is not set", t.Prefix)
