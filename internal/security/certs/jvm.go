@@ -1,10 +1,12 @@
 package certs
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/kalda/kalda/internal/security/jvmsecurity"
@@ -18,6 +20,11 @@ func CheckSystemProperties(properties map[string]string) error {
 	for _, name := range []string{"jdk.tls.server.SignatureSchemes", "jdk.tls.client.SignatureSchemes"} {
 		if properties[name] != "" {
 			return fmt.Errorf("-D%s is not supported: Kalda cannot restrict the signature schemes of TLS", name)
+		}
+	}
+	for _, name := range []string{"jdk.tls.allowLegacyMasterSecret", "sun.security.ssl.allowLegacyHelloMessages"} {
+		if strings.EqualFold(properties[name], "false") {
+			return fmt.Errorf("-D%s=false is not supported: remove it, and enable only TLSv1.3 to refuse such peers", name)
 		}
 	}
 	if err := checkSecurityFile(properties); err != nil {
@@ -49,6 +56,9 @@ func checkSecurityFile(system map[string]string) error {
 			return fmt.Errorf("%s is not supported: list the enabled protocols and cipher suites instead", name)
 		}
 	}
+	if properties["include"] != "" {
+		return errors.New("include is not supported: put that file's properties in this one")
+	}
 	return checkRevocation(properties)
 }
 
@@ -56,17 +66,22 @@ func checkSecurityFile(system map[string]string) error {
 type JVMSettings struct{ server, client jvmLists }
 
 // jvmLists are the settings for one side of a connection.
-type jvmLists struct{ protocols, suites, groups []string }
+type jvmLists struct {
+	protocols, suites, groups []string
+	maxChain                  int
+}
 
 // JVMSettingsOf reads the settings from Java's system properties.
 func JVMSettingsOf(properties map[string]string) JVMSettings {
 	list := func(name string) []string {
 		return strings.Fields(strings.NewReplacer(",", " ", `"`, "").Replace(properties["jdk.tls."+name]))
 	}
-	return JVMSettings{
-		server: jvmLists{list("server.protocols"), list("server.cipherSuites"), list("namedGroups")},
-		client: jvmLists{list("client.protocols"), list("client.cipherSuites"), list("namedGroups")},
+	side := func(name string) jvmLists {
+		maxChain, _ := strconv.Atoi(cmp.Or(properties["jdk.tls."+name+".maxInboundCertificateChainLength"],
+			properties["jdk.tls.maxCertificateChainLength"]))
+		return jvmLists{list(name + ".protocols"), list(name + ".cipherSuites"), list("namedGroups"), maxChain}
 	}
+	return JVMSettings{server: side("server"), client: side("client")}
 }
 
 // ForZooKeeper drops the defaults that Apache ZooKeeper never uses on its client and quorum connections,
@@ -91,6 +106,7 @@ func (l jvmLists) policyFor(o *Options) (policy, error) {
 	if err != nil {
 		return p, err
 	}
+	p.maxChain = l.maxChain
 	known := map[string]tls.CurveID{
 		"x25519": tls.X25519, "secp256r1": tls.CurveP256, "secp384r1": tls.CurveP384, "secp521r1": tls.CurveP521,
 	}

@@ -21,6 +21,9 @@ func TestChecksThatOnlyJavaMakesAreRefused(t *testing.T) {
 	for _, c := range []struct{ name, value, want string }{
 		{"com.sun.net.ssl.checkRevocation", "TRUE", "-Dcom.sun.net.ssl.checkRevocation"},
 		{"com.sun.net.ssl.checkRevocation", "false", "<nil>"},
+		{"jdk.tls.allowLegacyMasterSecret", "false", "not supported"},
+		{"sun.security.ssl.allowLegacyHelloMessages", "true", "<nil>"},
+		{"java.security.properties", file("include=other"), "include is not supported"},
 		{"com.sun.security.enableCRLDP", "true", "enableCRLDP"},
 		{"java.security.properties", "=file:" + file("\ufeffocsp.enable = true \r\n"), "ocsp.enable"},
 		{"java.security.properties", file("jdk.tls.disabledAlgorithms=TLSv1.2"), "jdk.tls.disabledAlgorithms"},

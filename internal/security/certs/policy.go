@@ -12,6 +12,7 @@ type policy struct {
 	versions []uint16      // not empty
 	suites   []uint16      // nil: Go's defaults
 	groups   []tls.CurveID // for the key exchange; nil: Go's defaults
+	maxChain int           // certificates that a peer may send; 0: any number
 }
 
 // newPolicy translates Java's names. What Go does not implement is left out, as long as something remains:
@@ -92,6 +93,9 @@ func (p policy) clientConfig() *tls.Config {
 func (p policy) allows(suite uint16) bool { return p.suites == nil || slices.Contains(p.suites, suite) }
 
 func (p policy) verify(state tls.ConnectionState) error {
+	if p.maxChain > 0 && len(state.PeerCertificates) > p.maxChain {
+		return fmt.Errorf("the peer's chain is longer than the %d that -Djdk.tls.* allows", p.maxChain)
+	}
 	if !p.allows(state.CipherSuite) {
 		return fmt.Errorf("cipher suite %s is not enabled", tls.CipherSuiteName(state.CipherSuite))
 	}

@@ -36,5 +36,9 @@ func (x *examination) readStartScript(script startscript.Script) *startscript.Co
 		x.addFinding(Info, "jvm", "environment: "+name, name+" is set, but Kalda does not run on a JVM",
 			"There is no JMX and no Java agent; "+startscript.MetricsAdvice+".")
 	}
+	for _, name := range java.IgnoredSecurity() {
+		x.addFinding(Info, "jvm", "environment: "+name, name+" is set, but Kalda does not run on a JVM",
+			"Use the server's own settings for TLS and logins.")
+	}
 	return java
 }

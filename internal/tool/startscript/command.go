@@ -141,7 +141,7 @@ func couldWeaken(property, value string) bool {
 	if key, ok := strings.CutPrefix(property, "zookeeper."); ok {
 		return zoocfg.CouldWeaken(key, value) || strings.Contains(key, ".trustStore.")
 	}
-	return hasAnyPrefix(property, "java.security.", "javax.", "jdk.tls.", "com.sun.net.", "com.sun.security.")
+	return hasAnyPrefix(property, securityPrefixes...)
 }
 
 // Flags returns the flags as one line, which textfile.SplitWords splits again.
@@ -196,6 +196,9 @@ func (c *Command) Warnings() []string {
 	if ignored := c.IgnoredMonitoring(); len(ignored) > 0 {
 		warnings = append(warnings,
 			"ignoring "+strings.Join(ignored, ", ")+": Kalda has no JMX and runs no Java agents; "+MetricsAdvice)
+	}
+	if ignored := c.IgnoredSecurity(); len(ignored) > 0 {
+		warnings = append(warnings, "these security flags of the JVM have no effect in Kalda: "+strings.Join(ignored, ", "))
 	}
 	return warnings
 }

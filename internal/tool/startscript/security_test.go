@@ -11,3 +11,11 @@ func TestAForeignVariableOnlyCausesWarnings(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 }
+
+func TestIgnoredSecurityFlagsAreNamed(t *testing.T) {
+	const flags = "-Djdk.tls.ephemeralDHKeySize=2048 -Djavax.net.ssl.keyStorePassword=hunter2 -Djdk.tls.new=1"
+	got := read(t, KafkaServerStart, variables{"KAFKA_OPTS": flags}).Warnings()
+	if len(got) != 1 || !strings.HasSuffix(got[0], ": -Djavax.net.ssl.keyStorePassword, -Djdk.tls.new") {
+		t.Errorf("%q", got)
+	}
+}
