@@ -101,7 +101,7 @@ func ServerStart(env *cli.Env, args []string) int {
 	if !selectScript(env, startscript.KafkaServerStart) {
 		return 1
 	}
-	if s.inBackground {
+	if s.inBackground || startscript.ExtraArgs(env.Getenv).InBackground {
 		return startInBackground(env, s)
 	}
 	return startInForeground(env, s)

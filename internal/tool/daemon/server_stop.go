@@ -15,6 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/kclient"
 	"github.com/kalda/kalda/internal/tool/opt"
+	"github.com/kalda/kalda/internal/tool/startscript"
 )
 
 func serverStopSpec() *opt.Spec {
@@ -175,11 +176,19 @@ func readKafkaProcess(dir string) (process, bool) {
 
 // cutServerCommand reports whether a command line starts a Kafka node, and returns the arguments after the
 // name of the command. The forms are a link such as kafka-server-start.sh, a subcommand such as `kalda
-// server`, and kalda alone or followed by --override.
+// server`, kafka-run-class, and kalda alone or followed by --override.
 func cutServerCommand(words []string) ([]string, bool) {
 	starts := func(word string) bool {
 		name := strings.TrimSuffix(word, ".sh")
 		return name == "server" || name == "server-start" || name == "kafka-server-start"
+	}
+	for i, word := range words[:min(2, len(words))] {
+		if strings.HasSuffix(strings.TrimSuffix(word, ".sh"), "run-class") {
+			options, rest := startscript.ParseRunClass(words[i+1:])
+			if !options.InBackground && len(rest) > 0 && rest[0] == "kafka.Kafka" {
+				return rest[1:], true
+			}
+		}
 	}
 	switch name := filepath.Base(words[0]); {
 	case name != "kalda" && starts(name):

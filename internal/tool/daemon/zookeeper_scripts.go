@@ -26,7 +26,7 @@ func ZooKeeperServerStart(env *cli.Env, args []string) int {
 	if !selectScript(env, startscript.ZooKeeperServerStart) {
 		return 1
 	}
-	if !inBackground {
+	if !inBackground && !startscript.ExtraArgs(env.Getenv).InBackground {
 		return env.Servers.RunZooKeeper(args)
 	}
 	files := backgroundFiles(env, startscript.ZooKeeperServerStart)

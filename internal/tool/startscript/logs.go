@@ -93,7 +93,7 @@ func (c *Command) LogFiles(inBackground bool) (files []LogFile, err error) {
 	if c.script == KaldaServer || c.script == KaldaZooKeeper {
 		return nil, nil
 	}
-	options, _ := ParseRunClass(strings.Fields(c.getenv("EXTRA_ARGS")))
+	options := ExtraArgs(c.getenv)
 	if inBackground && options.Name != "" && c.script != ZKServer {
 		dir := c.script.logDir(c.getenv, c.home())
 		files = append(files, LogFile{Path: filepath.Join(dir, options.Name+".out")})

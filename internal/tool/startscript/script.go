@@ -162,12 +162,20 @@ func ParseRunClass(args []string) (o RunClassOptions, rest []string) {
 	return o, nil
 }
 
+// ExtraArgs returns the options that Kafka's start scripts pass to kafka-run-class.
+func ExtraArgs(getenv func(string) string) RunClassOptions {
+	options, _ := ParseRunClass(strings.Fields(getenv("EXTRA_ARGS")))
+	return options
+}
+
 // Export adds the options to this process's variables, from which the server or tool reads them.
 func (o RunClassOptions) Export() error {
+	extraArgs := "" // Apache's kafka-run-class does not read this variable itself.
 	if o.Name != "" {
-		if err := os.Setenv("EXTRA_ARGS", "-name "+o.Name); err != nil {
-			return err
-		}
+		extraArgs = "-name " + o.Name
+	}
+	if err := os.Setenv("EXTRA_ARGS", extraArgs); err != nil {
+		return err
 	}
 	for _, word := range o.Flags {
 		if err := os.Setenv("KAFKA_OPTS", os.Getenv("KAFKA_OPTS")+" "+quote(word)); err != nil {

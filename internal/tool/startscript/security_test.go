@@ -1,6 +1,7 @@
 package startscript
 
 import (
+	"os"
 	"strings"
 	"testing"
 )
@@ -17,5 +18,14 @@ func TestIgnoredSecurityFlagsAreNamed(t *testing.T) {
 	got := read(t, KafkaServerStart, variables{"KAFKA_OPTS": flags}).Warnings()
 	if len(got) != 1 || !strings.HasSuffix(got[0], ": -Djavax.net.ssl.keyStorePassword, -Djdk.tls.new") {
 		t.Errorf("%q", got)
+	}
+}
+
+func TestExtraArgsDoNotOverrideTheFlagsOfRunClass(t *testing.T) {
+	t.Setenv("KAFKA_OPTS", "")
+	t.Setenv("EXTRA_ARGS", "-Da=open")
+	err := RunClassOptions{Flags: []string{"-Da=closed"}}.Export()
+	if c, _ := ZooKeeperServerStart.Read(os.Getenv); c.Properties()["a"] != "closed" {
+		t.Error(c.Flags(), err)
 	}
 }

@@ -1,0 +1,36 @@
+package daemon
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/kalda/kalda/internal/tool/cli"
+)
+
+func TestStopFindsANodeOfRunClass(t *testing.T) {
+	for line, want := range map[string]bool{
+		"bin/kafka-run-class.sh -name a -Db=c kafka.Kafka f": true,
+		"kalda run-class kafka.Kafka f":                      true,
+		"kalda run-class -daemon kafka.Kafka f":              false,
+		"kalda run-class kafka.admin.TopicCommand":           false,
+	} {
+		if args, ok := cutServerCommand(strings.Fields(line)); ok != want || ok && args[0] != "f" {
+			t.Errorf("%s: %v, %v", line, args, ok)
+		}
+	}
+}
+
+func TestExtraArgsCanAskForTheBackground(t *testing.T) {
+	t.Setenv(asServer, "1")
+	t.Setenv("EXTRA_ARGS", "-loggc -daemon")
+	t.Setenv("LOG_DIR", t.TempDir())
+	t.Setenv("KALDA_START_SCRIPT", "") // The scripts set it.
+	for _, start := range []func(*cli.Env, []string) int{ServerStart, ZooKeeperServerStart} {
+		var out strings.Builder
+		start(&cli.Env{Out: &out, Err: &out, Getenv: os.Getenv}, []string{"missing.properties"})
+		if !strings.Contains(out.String(), ".out ends with") {
+			t.Error(out.String())
+		}
+	}
+}
