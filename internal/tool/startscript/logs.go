@@ -42,7 +42,7 @@ func (s Script) loggers() []logger {
 			{"org.apache.zookeeper.audit.Log4jAuditLogger", "[zookeeper] audit ", ""},
 		}
 	}
-	return []logger{
+	loggers := []logger{
 		{logconfig.Root, "", "server.log"},
 		{"kafka", "", ""},
 		{"org.apache.kafka", "", ""},
@@ -50,6 +50,18 @@ func (s Script) loggers() []logger {
 		{"kafka.controller", "[controller] ", "controller.log"},
 		{"org.apache.kafka.controller", "[controller] ", ""},
 	}
+	for _, prefix := range []string{
+		"[controller] leader changed", "[controller] ISR changed", "[controller] replicas changed",
+		"[controller] reassignment ", "[controller] partition has no leader",
+		"[controller] unclean leader election", "[broker] truncating ", "[broker] a partition is offline",
+	} {
+		loggers = append(loggers, logger{"state.change.logger", prefix, "state-change.log"})
+	}
+	for _, prefix := range []string{"[broker] log compacted", "[broker] compaction "} {
+		loggers = append(loggers, logger{"kafka.log.LogCleaner", prefix, "log-cleaner.log"},
+			logger{"org.apache.kafka.storage.internals.log.LogCleaner", prefix, ""})
+	}
+	return loggers
 }
 
 // BackgroundFiles returns the two files that a server in the background writes whatever its logging
