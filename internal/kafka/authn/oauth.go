@@ -143,7 +143,7 @@ func (s settings) oauthLogin(options map[string]string) (ksasl.Mechanism, error)
 	if err != nil {
 		return nil, err
 	}
-	login := oauthLogin{source: oauth.Cache(source, s.tokenRefresh())}
+	login := oauthLogin{tokens: oauth.NewCache(source, s.tokenRefresh())}
 	for _, option := range slices.Sorted(maps.Keys(options)) {
 		if kind, name, _ := strings.Cut(option, "_"); kind == "extension" || kind == "unsecuredLoginExtension" {
 			login.extensions += name + "=" + options[option] + "\x01"
@@ -248,7 +248,7 @@ func (s settings) assertionSource() (oauth.Source, error) {
 // oauthLogin is the client's side of OAUTHBEARER. It acknowledges a server's refusal, as RFC 7628 requires,
 // and so gets the reason.
 type oauthLogin struct {
-	source     oauth.Source
+	tokens     *oauth.Cache
 	extensions string
 }
 
@@ -257,9 +257,10 @@ func (oauthLogin) Name() string { return sasl.OAuthBearer }
 
 // Authenticate implements franz-go's Mechanism.
 func (l oauthLogin) Authenticate(ctx context.Context, _ string) (ksasl.Session, []byte, error) {
-	token, err := l.source(ctx)
+	token, err := l.tokens.Token(ctx)
 	acknowledge := func(status []byte) ([]byte, bool, error) {
 		if len(status) > 0 {
+			l.tokens.NoteRefusal(token)
 			return []byte{1}, true, nil
 		}
 		return nil, true, nil

@@ -124,7 +124,7 @@ func (s settings) strimziLogin(jaasOptions map[string]string) (ksasl.Mechanism, 
 	}
 	refresh := s.tokenRefresh()
 	refresh.MaxLifetime = handler.MaxLifetime
-	login := oauthLogin{source: oauth.Cache(handler.Source, refresh)}
+	login := oauthLogin{tokens: oauth.NewCache(handler.Source, refresh)}
 	for _, name := range slices.Sorted(maps.Keys(handler.Extensions)) {
 		login.extensions += name + "=" + handler.Extensions[name] + "\x01"
 	}

@@ -2,7 +2,9 @@ package oauth
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
+	"sync"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
@@ -23,38 +25,99 @@ func (r Refresh) after(lifetime time.Duration) time.Duration {
 	return min(max(wait, r.MinPeriod), lifetime-r.Buffer)
 }
 
-// Cache shares a token among connections. While the source fails, the last token is used until it expires. A
-// token without an exp claim is not cached.
-func Cache(source Source, refresh Refresh) Source {
-	var (
-		turn               = make(chan struct{}, 1)
-		token              string
-		refreshAt, expires time.Time
-	)
-	return func(ctx context.Context) (string, error) {
-		select {
-		case turn <- struct{}{}:
-			defer func() { <-turn }()
-		case <-ctx.Done():
-			return "", ctx.Err()
-		}
-		if time.Now().Before(refreshAt) {
-			return token, nil
-		}
-		fresh, err := source(ctx)
-		switch left := time.Until(expires); {
-		case err == nil:
-			token, expires = fresh, expiry(fresh)
-			if refresh.MaxLifetime > 0 && time.Until(expires) > refresh.MaxLifetime {
-				expires = time.Now().Add(refresh.MaxLifetime)
-			}
-			refreshAt = time.Now().Add(refresh.after(max(time.Until(expires), 0)))
-		case left > 0:
-			refreshAt = time.Now().Add(min(minRefetch, left))
-		default:
-			return "", err
-		}
+const (
+	// renewalWait is how long a renewal may delay the logins that could use the previous token.
+	renewalWait = 250 * time.Millisecond
+	// renewalTimeout bounds a renewal whose source has no timeout.
+	renewalTimeout = 2 * time.Minute
+)
+
+// Cache shares a token among connections. While the source is slow or fails, the last token is used until it
+// expires. A renewal outlasts the login that began it, because the quorum's requests have shorter deadlines
+// than a provider may need.
+type Cache struct {
+	source  Source
+	refresh Refresh
+
+	mu                          sync.Mutex
+	token                       string
+	renewed, refreshAt, expires time.Time
+	running                     *renewal // nil if there is none
+}
+
+// renewal is one call of the source. Its result is set before done is closed.
+type renewal struct {
+	began time.Time
+	done  chan struct{}
+	token string
+	err   error
+}
+
+// NewCache returns an empty cache.
+func NewCache(source Source, refresh Refresh) *Cache { return &Cache{source: source, refresh: refresh} }
+
+// Token is a Source.
+func (c *Cache) Token(ctx context.Context) (string, error) {
+	c.mu.Lock()
+	due := !time.Now().Before(c.refreshAt)
+	if due && c.running == nil {
+		c.running = &renewal{began: time.Now(), done: make(chan struct{})}
+		go c.renew(context.WithoutCancel(ctx), c.running)
+	}
+	token, expires, r := c.token, c.expires, c.running
+	c.mu.Unlock()
+	if !due {
 		return token, nil
+	}
+	var usePrevious <-chan time.Time
+	if time.Until(expires) > renewalWait {
+		usePrevious = time.After(renewalWait - time.Since(r.began))
+	}
+	select {
+	case <-r.done:
+		return r.token, r.err
+	case <-usePrevious:
+		return token, nil
+	case <-ctx.Done():
+		return "", fmt.Errorf("waiting for an OAuth token: %w", ctx.Err())
+	}
+}
+
+func (c *Cache) renew(ctx context.Context, r *renewal) {
+	defer close(r.done)
+	ctx, cancel := context.WithTimeout(ctx, renewalTimeout)
+	defer cancel()
+	r.token, r.err = c.source(ctx)
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := time.Now()
+	c.running, c.renewed = nil, now
+	if r.err != nil {
+		if left := c.expires.Sub(now); left > 0 {
+			r.token, r.err = c.token, nil
+			c.refreshAt = now.Add(min(minRefetch, left))
+		}
+		return
+	}
+	c.token, c.expires = r.token, expiry(r.token)
+	if c.expires.IsZero() {
+		// A token without an exp claim is kept only for the logins that timed out meanwhile.
+		c.refreshAt = now.Add(now.Sub(r.began) - renewalWait)
+		return
+	}
+	if limit := c.refresh.MaxLifetime; limit > 0 && c.expires.Sub(now) > limit {
+		c.expires = now.Add(limit)
+	}
+	c.refreshAt = now.Add(c.refresh.after(max(c.expires.Sub(now), 0)))
+}
+
+// NoteRefusal has a token renewed early, because a server refused it. The provider may have a new key.
+func (c *Cache) NoteRefusal(token string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if soon := c.renewed.Add(minRefetch); token == c.token && soon.Before(c.refreshAt) {
+		c.refreshAt = soon
 	}
 }
 

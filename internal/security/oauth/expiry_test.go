@@ -37,7 +37,7 @@ func TestKeysExpireOnlyAfterAnOutage(t *testing.T) {
 func TestCacheLimitsATokensLifetime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := must(UnsecuredSource(map[string]string{"unsecuredLoginStringClaim_sub": "alice"}))
-		cached := Cache(source, Refresh{Factor: 0.8, MaxLifetime: time.Minute})
+		cached := NewCache(source, Refresh{Factor: 0.8, MaxLifetime: time.Minute}).Token
 		first := must(cached(t.Context()))
 		time.Sleep(time.Minute)
 		if must(cached(t.Context())) == first {

@@ -137,7 +137,7 @@ func TestAssertionsWithEllipticKeys(t *testing.T) {
 func TestCacheOutlastsAnOutageUntilExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := must(UnsecuredSource(map[string]string{"unsecuredLoginStringClaim_sub": "alice"}))
-		cached := Cache(func(ctx context.Context) (string, error) { return source(ctx) }, Refresh{Factor: 0.8})
+		cached := NewCache(func(ctx context.Context) (string, error) { return source(ctx) }, Refresh{Factor: 0.8}).Token
 		after := func(minutes int) string {
 			time.Sleep(time.Duration(minutes) * time.Minute)
 			token, _ := cached(t.Context())
