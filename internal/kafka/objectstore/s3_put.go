@@ -44,20 +44,19 @@ func (s *s3) checksumOf(body *Body, pos, n int64) (sum checksum, err error) {
 // leaves nothing behind if the broker dies.
 //
 // Parts need more permissions: s3:AbortMultipartUpload, and kms:Decrypt in an encrypted bucket. A store that
-// refuses them but takes the whole object gets whole objects from then on.
+// refuses them gets whole objects for as long as it takes those. It may also limit the size of a request.
 func (s *s3) Put(ctx context.Context, key string, body *Body) error {
-	if s.cfg.PartBytes == 0 || body.Size <= s.cfg.PartBytes || s.refusesParts.Load() {
+	if s.cfg.PartBytes == 0 || body.Size <= s.cfg.PartBytes {
 		return s.putWhole(ctx, key, body)
 	}
-	err := s.putInParts(ctx, key, body)
-	if !isRefusal(err) {
-		return err
+	if !s.refusesParts.Load() {
+		if err := s.putInParts(ctx, key, body); !isRefusal(err) {
+			return err
+		}
 	}
-	if err := s.putWhole(ctx, key, body); err != nil {
-		return err
-	}
-	s.refusesParts.Store(true)
-	return nil
+	err := s.putWhole(ctx, key, body)
+	s.refusesParts.Store(err == nil)
+	return err
 }
 
 // isRefusal reports whether the store does not permit an operation, or does not have it.

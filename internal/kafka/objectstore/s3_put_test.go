@@ -35,3 +35,25 @@ func TestS3_AStoreThatRefusesPartsGetsWholeObjects(t *testing.T) {
 		}
 	}
 }
+
+func TestS3_PartsReturnIfAWholeObjectFails(t *testing.T) {
+	m := &mockUploads{refusedPart: "3"}
+	serve := func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.Method == http.MethodDelete:
+			s3Error(http.StatusForbidden, "AccessDenied")(w, r)
+		case r.Method == http.MethodPut && !r.URL.Query().Has("partNumber"):
+			s3Error(http.StatusRequestEntityTooLarge, "EntityTooLarge")(w, r)
+		default:
+			m.serve(w, r)
+		}
+	}
+	c := clientOf(t, config.RemoteStore{Bucket: "bucket", PartBytes: 5}, serve)
+	if put(t, c, "x", "has three parts") == nil {
+		t.Fatal("the refused part was stored")
+	}
+	_ = put(t, c, "x", "two parts") // It may try the whole object.
+	if err := put(t, c, "x", "two parts"); err != nil {
+		t.Error(err)
+	}
+}
