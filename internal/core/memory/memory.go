@@ -46,7 +46,7 @@ const (
 	LargestRequest     Share = 32
 	LargestBatch       Share = 8 // one batch, decompressed
 	LargestRepair      Share = 4 // the copy of one damaged range
-	LargestBacklog     Share = 4 // what ZooKeeper queues for one client or learner
+	LargestBacklog     Share = 4 // what ZooKeeper queues for one client or learner; see Limit.Spare
 	ZstdTables         Share = 8 // the tables of zstd's higher compression levels
 )
 
@@ -74,6 +74,11 @@ func (l Limit) Heap() int64 {
 // stops an application, so the tree gets the whole heap, except for room for the usual buffers and garbage.
 // Peaks of the other shares then use the margin above Heap.
 func (l Limit) Tree() int64 { return max(l.Heap()-int64(l)/16-8<<20, 0) }
+
+// Spare returns what one kind of ZooKeeper's queues may hold in place of its share, while znodes and watches
+// use that many bytes. It is a quarter of what they leave, because there are queues for clients and for
+// learners, and a buffer needs twice its size while it grows.
+func (l Limit) Spare(used int64) int64 { return max(l.Tree()-used, 0) / 4 }
 
 // MaxConnections returns how many idle connections fit.
 func (l Limit) MaxConnections(tls bool) int {

@@ -34,3 +34,10 @@ func TestTree_GetsMostOfTheLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestSpareEndsWithTheTreesRoom(t *testing.T) {
+	const limit Limit = 512 << 20
+	if empty, overfull := limit.Spare(0)>>20, limit.Spare(int64(limit)); empty != 101 || overfull != 0 {
+		t.Errorf("%d MiB beside an empty tree, and %d bytes beside an overfull one", empty, overfull)
+	}
+}

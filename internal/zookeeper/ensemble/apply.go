@@ -139,7 +139,7 @@ func (a *applier) stageReply(o *op, r *ztree.Result) {
 	a.reader.sizes.Observe(int64(len(c.staged) - at - 4))
 	a.updates.Observe(&a.s.metrics.UpdateLatency, a.appliedAt-o.arrivedAt)
 	a.countReply(c, o.req.Op, o.req.Cxid, o.arrivedAt)
-	for c.readIsNext() && len(c.staged) <= a.s.opts.maxOut {
+	for c.readIsNext() && !c.killIfOverflowing() {
 		c.staged = a.answerRead(c, c.staged)
 	}
 }
@@ -215,7 +215,7 @@ func (a *applier) releaseTo(c *conn) {
 		a.s.watchMu.Lock()
 		defer a.s.watchMu.Unlock()
 		c.mu.Lock()
-		for c.readIsNext() && len(c.staged) <= a.s.opts.maxOut {
+		for c.readIsNext() && !c.killIfOverflowing() {
 			c.staged = a.answerRead(c, c.staged)
 		}
 		a.flushMetrics()
@@ -231,11 +231,22 @@ func (a *applier) releaseTo(c *conn) {
 	c.mu.Unlock()
 }
 
-// killIfOverflowing ends a connection that has too much unsent output. The caller holds mu.
-func (c *conn) killIfOverflowing() {
-	if limit := c.s.opts.maxOut; len(c.out)+len(c.held)+len(c.staged) > limit && !c.dead.Load() {
-		c.s.log.Warn("closing connection: its unsent replies and notifications exceed kalda.maxOutgoingBytes", "remote", c.remote,
-			"session", c.session, "limit", limit)
-		c.kill()
+// killIfOverflowing ends a connection that has too much unsent output, and reports whether it has that much.
+// The caller holds mu.
+func (c *conn) killIfOverflowing() bool {
+	uncounted := len(c.held) + len(c.staged)
+	unsent := len(c.out) + uncounted
+	if unsent <= c.s.opts.assuredOut {
+		return false
 	}
+	if c.dead.Load() {
+		return true
+	}
+	if unsent <= c.s.opts.maxOut && c.reserveOutput(uncounted) {
+		return false
+	}
+	c.s.log.Warn("closing connection: its unsent replies and notifications exceed kalda.maxOutgoingBytes or the free memory",
+		"remote", c.remote, "session", c.session, "bytes", unsent, "limit", c.s.opts.maxOut)
+	c.kill()
+	return true
 }

@@ -89,7 +89,7 @@ type conn struct {
 	// These are kept only under a memory limit, and are guarded by mu too.
 	sending       int   // the size of the buffer that is being written to the socket
 	sendingSince  int64 // on the server's clock
-	admittedReply int   // the estimate of a reply that has waited for memory, until the next flush
+	admittedReply int   // the room that is set aside for coming output, until the next flush
 	countedOut    int   // its part of clientMemory.replies
 }
 

@@ -66,7 +66,7 @@ const maxInFlightBytes = 16 << 20
 
 // canDispatch reports whether the limits on requests in flight let the next request leave the queue.
 func (e *engine) canDispatch() bool {
-	switch limit := min(maxInFlightBytes, e.s.opts.maxQueued/4); {
+	switch limit := min(maxInFlightBytes, e.s.opts.assuredQueued/4); {
 	case e.restoring:
 		return false
 	case e.leader != nil:

@@ -98,6 +98,13 @@ func (n *network) setAddresses(active, proposed *zab.Membership) {
 		servers = append(membersOf(proposed).Servers, servers...)
 	}
 	n.sockets.SetAddresses(servers)
+	voters := 0
+	for _, m := range active.Members {
+		if active.IsVoter(m.ID) {
+			voters++
+		}
+	}
+	n.beyondQuorum.Store(int64(len(active.Members) - (voters/2 + 1)))
 }
 
 // SetMembership implements zab.Storage. It also moves this server's ports.

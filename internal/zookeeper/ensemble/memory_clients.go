@@ -14,6 +14,7 @@ type clientMemory struct {
 	frameSlots chan struct{} // one is held while a large request arrives; nil without a limit
 	writes     atomic.Int64  // the bytes of unanswered writes
 	replies    atomic.Int64  // the sum of the connections' countedOut
+	watches    atomic.Int64  // the bytes of all watches when the last one was set; it needs no watchMu
 	checkedAt  atomic.Int64  // when closeSlowClients last ran, on the server's clock
 }
 
@@ -39,7 +40,14 @@ func (s *Server) hasRoomForWrites() bool {
 }
 
 func (s *Server) hasRoomForReplies() bool {
-	return s.clientMemory.replies.Load() < s.opts.memory.Of(memory.ClientReplies)
+	replies := s.clientMemory.replies.Load()
+	return replies < s.opts.memory.Of(memory.ClientReplies) || replies < s.spareMemory()
+}
+
+// spareMemory returns what the replies to all clients may hold now, and likewise the queues of all learners.
+func (s *Server) spareMemory() int64 {
+	znodes := s.View().AllocatedBytes() + s.snapshots.held.Load()
+	return s.opts.memory.Spare(znodes + s.clientMemory.watches.Load())
 }
 
 // hasCapacity reports whether the pipeline is below its limits, in requests and in bytes.
@@ -143,6 +151,35 @@ func (c *conn) countOutput() {
 	}
 }
 
+// reserveOutput sets room aside for output that is not in c.out yet, or reports false if there is none. It
+// counts first, so that two connections cannot take the same room. The caller holds mu.
+func (c *conn) reserveOutput(bytes int) bool {
+	c.admittedReply = bytes
+	c.countOutput()
+	if c.s.hasRoomForReplies() {
+		return true
+	}
+	c.admittedReply = 0
+	c.countOutput()
+	return false
+}
+
+// admitMultiRead reports whether there is memory for a reply of that size. The engine, which would hold mu,
+// answers no multiRead; see onRead.
+func (c *conn) admitMultiRead(size int) bool {
+	if size <= max(c.s.opts.assuredOut, c.s.opts.maxFrame) {
+		return true
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.reserveOutput(size) {
+		return true
+	}
+	c.s.limitedLog.Warn("refusing a multiRead, because the memory limit has no room for its reply",
+		"remote", c.remote, "session", c.session, "bytes", size)
+	return false
+}
+
 // setSending records the size of the buffer that is being written to the socket. The caller holds mu.
 func (c *conn) setSending(n int) {
 	if c.s.opts.memory > 0 {
@@ -204,6 +241,7 @@ func (s *Server) closeSlowClients() {
 // mayWatch reports whether the connection may watch a path. The memory limit does not apply to the watches
 // that a client restores, because Apache's clients would not notice their loss.
 func (a *queryHandler) mayWatch(path string) bool {
+	a.s.clientMemory.watches.Store(a.s.watches.Bytes())
 	if a.s.watches.Bytes() > a.s.roomBeside(a.v, memory.Watches) {
 		a.s.limitedLog.Warn("refused a watch, because znodes and watches fill their part of the memory limit", "remote", a.c.remote)
 		return false

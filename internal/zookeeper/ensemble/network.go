@@ -36,6 +36,7 @@ type network struct {
 	slots   chan []jute.Packet // one reusable buffer for each event that may wait
 
 	snapSyncs, diffSyncs atomic.Int64 // being sent
+	beyondQuorum         atomic.Int64 // the members that a quorum does not need
 
 	// Owned by the engine.
 	links     []*zabnet.Link
@@ -61,8 +62,17 @@ func newNetwork(e *engine) *network {
 		BindTimeout:      time.Duration(z.Int(zksetting.ElectionPortBindRetry)) * time.Second,
 		ProgressInterval: zabConfig(z).Tick / 4,
 		InitTimeout:      zabConfig(z).InitTimeout,
+		QueueLimit:       n.queueLimit,
 	})
 	return n
+}
+
+// queueLimit returns how many bytes may wait now for one link, or for a learner's disk. The spare memory is
+// divided among the servers that can lag while a quorum goes on writing.
+func (n *network) queueLimit() int {
+	o := &n.s.opts
+	spare := n.s.spareMemory() / max(n.beyondQuorum.Load(), 1)
+	return max(o.assuredQueued, int(min(spare, int64(o.maxQueued))))
 }
 
 // AskToCallBack asks another member of the ensemble whether it can reach this server.
@@ -104,7 +114,7 @@ func (n *network) receive(l *zabnet.Link, packets []jute.Packet) {
 		e.node.Receive(e.now, l.ID, packets[i])
 	}
 	n.s.metrics.LearnerProposals.Add(proposals)
-	if e.status.State != jute.Leading && e.disk.backlog > n.s.opts.maxQueued {
+	if e.status.State != jute.Leading && e.disk.backlog > n.queueLimit() {
 		l.Abort(fmt.Errorf("this server's disk is too slow: %d bytes are waiting to be written (kalda.maxQuorumQueueBytes)", e.disk.backlog))
 	}
 }

@@ -276,6 +276,9 @@ func (a *queryHandler) answerMultiRead(dst []byte) ([]byte, jute.Code) {
 			return dst, jute.QuotaExceeded
 		}
 	}
+	if !a.c.admitMultiRead(size) {
+		return dst, jute.QuotaExceeded
+	}
 	dst = slices.Grow(dst, size)
 	for _, o := range ops {
 		path := o.Body.(*jute.PathWatch).Path

@@ -41,12 +41,14 @@ type settings struct {
 	maxWatches         int
 	maxIDs             int // identities of a connection, including its address
 	maxOut             int // unsent bytes of a connection
+	assuredOut         int // the part of maxOut that needs no spare memory
 	maxOutstanding     int64
 	largeThreshold     int // the size above which a request is large, or -1 for none
 	maxLargeBytes      int64
 	throttle           requestThrottle
 	maxInFlight        int // requests that are proposed or forwarded and not applied
 	maxQueued          int // unsent bytes of a link to another server
+	assuredQueued      int // the part of maxQueued that needs no spare memory
 	maxBatch           int
 	sessionlessTimeout time.Duration
 	slowSyncThreshold  time.Duration
@@ -117,6 +119,7 @@ func newSettings(o Options) settings {
 		digestAlg:               hashName(z.Text(zksetting.DigestAuthenticationProviderDigestAlg)),
 		digestScheme:            z.Bool(zksetting.DigestAuthenticationProviderEnabled),
 	}
+	s.assuredOut, s.assuredQueued = s.maxOut, s.maxQueued
 	if limit := cmp.Or(o.MemoryLimit, memory.Limit(z.Long(zksetting.KaldaMemoryLimit))); limit > 0 {
 		s.fit(limit, z.SecureAddr != "")
 	}
@@ -127,9 +130,9 @@ func newSettings(o Options) settings {
 func (s *settings) fit(limit memory.Limit, tls bool) {
 	s.memory = limit
 	s.historyBytes = limit.Fit(memory.CommittedLog, zab.MaxHistoryBytes)
-	s.maxQueued = max(limit.Fit(memory.LargestBacklog, s.maxQueued), minQueued(s.maxFrame))
+	s.assuredQueued = max(limit.Fit(memory.LargestBacklog, s.maxQueued), minQueued(s.maxFrame))
 	ordinaryOut := 2 * (maxUnsent + s.maxFrame) // Backpressure lets a client's reads queue this much.
-	s.maxOut = max(limit.Fit(memory.LargestBacklog, s.maxOut), min(s.maxOut, ordinaryOut))
+	s.assuredOut = max(limit.Fit(memory.LargestBacklog, s.maxOut), min(s.maxOut, ordinaryOut))
 	if most := limit.MaxConnections(tls); s.maxConns <= 0 || s.maxConns > most {
 		s.maxConns = most
 	}

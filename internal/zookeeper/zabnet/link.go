@@ -221,10 +221,14 @@ func (l *Link) Stream(write func(io.Writer) error) {
 		return
 	}
 	l.queued += len(l.pending)
+	limit := l.peers.cfg.MaxQueued
+	if l.peers.cfg.QueueLimit != nil {
+		limit = l.peers.cfg.QueueLimit()
+	}
 	switch last := len(l.queue) - 1; {
-	case l.queued > l.peers.cfg.MaxQueued:
+	case l.queued > limit:
 		l.fail(fmt.Errorf("it is too slow: more than %d bytes are waiting to be sent to it (kalda.maxQuorumQueueBytes)",
-			l.peers.cfg.MaxQueued))
+			limit))
 		l.pending = nil
 	case last >= 0 && l.queue[last].stream == nil && len(l.queue[last].packets) < maxSpareBuffer:
 		l.queue[last] = segment{append(l.queue[last].packets, l.pending...), write}

@@ -64,6 +64,7 @@ type Config struct {
 	InitTimeout    time.Duration // how long a learner waits for its leader's first packet
 	MaxRequest     int           // bytes in a packet from a learner
 	MaxQueued      int           // bytes that wait for one link; a leader's packet may have MaxRequest more
+	QueueLimit     func() int    // if set, what is left of MaxQueued at the moment
 }
 
 // Peers is one server's connections to the others.
