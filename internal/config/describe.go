@@ -101,6 +101,7 @@ func (s *Server) keyOrUnknown(name string) *Key {
 // DescribeBroker returns this broker's effective values of all keys that are set or are not internal.
 // If names are given, it leaves out the other keys.
 func (s *Server) DescribeBroker(dyn Dynamic, names ...string) []Entry {
+	s = s.ForTopics(dyn)
 	scope := s.With(dyn)
 	var list []Entry
 	add := func(name string) {
@@ -118,7 +119,7 @@ func (s *Server) DescribeBroker(dyn Dynamic, names ...string) []Entry {
 		}
 	}
 	for i := range zooKeeperKeys {
-		if name := zooKeeperKeys[i].Name; s.zooKeeper && unprefixedBrokerKey(name) == nil {
+		if name := zooKeeperKeys[i].Name; s.kafka3Key(name) != nil && unprefixedBrokerKey(name) == nil {
 			add(name)
 		}
 	}
@@ -158,6 +159,7 @@ func (s *Server) brokerEntry(scope Scope, name string, dyn Dynamic) Entry {
 
 // DescribeDefaultBroker returns the cluster-wide dynamic values.
 func (s *Server) DescribeDefaultBroker(dyn Dynamic) []Entry {
+	s = s.ForTopics(dyn)
 	list := make([]Entry, 0, len(dyn.Default))
 	for name, v := range dyn.Default {
 		k := s.keyOrUnknown(name)

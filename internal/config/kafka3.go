@@ -1,7 +1,9 @@
 package config
 
 import (
+	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/kalda/kalda/internal/config/schema"
 )
@@ -43,4 +45,18 @@ func (s Scope) kafka3Key(name string) *Key {
 		return nil // KRaft mode loads a file without checking the removed keys.
 	}
 	return k
+}
+
+// raiseToMinimum returns a stored value, or k's minimum if only releases before Kafka 4.0 allowed it.
+// The default would mean the opposite: no syncs for flush.messages=0, and 1 GiB for a tiny segment.
+func raiseToMinimum(k *Key, value string) string {
+	if k == nil || k.Check(value) == nil {
+		return value
+	}
+	earlier := cmp.Or(schema.Find(zooKeeperTopicKeys, k.Name), schema.Find(zooKeeperKeys, k.Name))
+	minimum, hasOnlyMinimum := strings.CutSuffix(k.Valid, "..")
+	if earlier != nil && hasOnlyMinimum && earlier.Check(value) == nil {
+		return minimum
+	}
+	return value
 }

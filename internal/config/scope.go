@@ -128,12 +128,15 @@ func (s Scope) With(dyn Dynamic) Scope {
 	}
 	values := maps.Clone(s.values)
 	for name, v := range dyn.Default {
-		if k := s.Key(name); k != nil && k.Mode != ReadOnly && k.Mode != PerBroker && k.Check(v) == nil {
+		k := s.Key(name)
+		v = raiseToMinimum(k, v)
+		if k != nil && k.Mode != ReadOnly && k.Mode != PerBroker && k.Check(v) == nil {
 			values[name] = v
 		}
 	}
 	for name, v := range dyn.Broker {
 		v = withoutEmptyElements(name, v)
+		v = raiseToMinimum(s.Key(name), v)
 		if s.storedValueApplies(name, v) {
 			values[name] = v
 		}

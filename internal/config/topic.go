@@ -92,8 +92,11 @@ func (v *resourceValues) raw(name string) string {
 	if k == nil {
 		panic("config: no key " + name)
 	}
-	if o, ok := v.overrides[name]; ok && k.Check(o) == nil {
-		return k.Canonical(o)
+	if own, ok := v.overrides[name]; ok {
+		own = raiseToMinimum(k, own)
+		if k.Check(own) == nil {
+			return k.Canonical(own)
+		}
 	}
 	_, value := v.server.inheritedValue(v.scope, k)
 	return value
