@@ -15,7 +15,7 @@ const (
 	// Override lets a script append an option to a list of common ones. It is a warning, and Options.ValueOr
 	// returns the last value, but Options.SingleValue fails. Outside ParseWithOverrides it means Refuse.
 	Override Repeat = iota
-	Refuse          // an error; with Spec.Argparse, the same as UseLast
+	Refuse          // an error, unless the tool only reads; with Spec.Argparse, the same as UseLast
 	UseAll          // the tool reads Options.AllValues
 	UseFirst        // a warning
 	UseLast         // a warning
@@ -43,10 +43,11 @@ func (s *Spec) resolveRepeats(o *Options, mayOverride bool) error {
 			continue
 		}
 		picksOne := f.OnRepeat == UseFirst || f.OnRepeat == UseLast || s.Argparse
+		isOverridable := f.OnRepeat == Override || o.Has("describe", "list") // These change no target.
 		switch {
 		case picksOne || !differ(values):
 			o.values[f.Name] = []string{f.OnRepeat.Pick(&warnings, "--"+f.Name, values)}
-		case f.OnRepeat == Override && mayOverride:
+		case isOverridable && mayOverride:
 			fmt.Fprintf(&warnings, "Warning: --%s is given more than once; the earlier values are not used.\n", f.Name)
 		default:
 			return repeatedError(f.Name)
