@@ -151,30 +151,24 @@ func (c *conn) countOutput() {
 	}
 }
 
-// reserveOutput sets room aside for output that is not in c.out yet, or reports false if there is none. It
-// counts first, so that two connections cannot take the same room. The caller holds mu.
+// reserveOutput counts output that is not in c.out yet, and reports whether there is room for it. It counts
+// first, so that two connections cannot take the same room. The caller holds mu.
 func (c *conn) reserveOutput(bytes int) bool {
 	c.admittedReply = bytes
 	c.countOutput()
-	if c.s.hasRoomForReplies() {
-		return true
-	}
-	c.admittedReply = 0
-	c.countOutput()
-	return false
+	return c.s.hasRoomForReplies()
 }
 
-// admitMultiRead reports whether there is memory for a reply of that size. The engine, which would hold mu,
-// answers no multiRead; see onRead.
+// admitMultiRead counts a reply before it is built, or reports false if there is no memory for it. The
+// engine, which would hold mu, answers no multiRead; see onRead.
 func (c *conn) admitMultiRead(size int) bool {
-	if size <= max(c.s.opts.assuredOut, c.s.opts.maxFrame) {
-		return true
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.reserveOutput(size) {
+	fits := c.reserveOutput(size)
+	if fits || size <= max(c.s.opts.assuredOut, c.s.opts.maxFrame) {
 		return true
 	}
+	c.reserveOutput(0)
 	c.s.limitedLog.Warn("refusing a multiRead, because the memory limit has no room for its reply",
 		"remote", c.remote, "session", c.session, "bytes", size)
 	return false

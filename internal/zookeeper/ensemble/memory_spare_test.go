@@ -86,3 +86,16 @@ func TestMemory_AFollowersQueuesUseFreeMemory(t *testing.T) {
 		})
 	}
 }
+
+// Otherwise all clients that ask while a reply is built would find room for theirs.
+func TestMemory_AMultiReadCountsBeforeItIsBuilt(t *testing.T) {
+	withStandalone(t, roomyMemory, func(t *testing.T, m *member) {
+		m.session()
+		time.Sleep(time.Second)
+		const size = 8_000_000
+		admitted := m.conns.all()[0].admitMultiRead(size)
+		if counted := m.clientMemory.replies.Load(); !admitted || counted != size {
+			t.Errorf("admitted: %v, with %d bytes counted", admitted, counted)
+		}
+	})
+}

@@ -9,6 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/core/ztree"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/platform/garbage"
 	"github.com/kalda/kalda/internal/zookeeper/metrics"
 )
 
@@ -279,6 +280,7 @@ func (a *queryHandler) answerMultiRead(dst []byte) ([]byte, jute.Code) {
 	if !a.c.admitMultiRead(size) {
 		return dst, jute.QuotaExceeded
 	}
+	garbage.Pace(size)
 	dst = slices.Grow(dst, size)
 	for _, o := range ops {
 		path := o.Body.(*jute.PathWatch).Path
