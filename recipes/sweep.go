@@ -197,6 +197,7 @@ func (s *session) deleteParent(dir string) error {
 
 // deleteIfUnchanged deletes a znode unless it has a child, or got a value after stat was read. ZooKeeper
 // cannot make that depend on the ACL's version, but the check fails if a new ACL shuts this client out.
+// Nor can it tell a znode that others have deleted, created again and set once, all since stat was read.
 func (s *session) deleteIfUnchanged(znode string, stat *zk.Stat) error {
 	if stat.NumChildren > 0 {
 		return errKept
