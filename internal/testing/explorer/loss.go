@@ -88,8 +88,8 @@ func (r *run) topicsAtRisk(nodes []*clustertest.Node) (topics []string) {
 	return topics
 }
 
-// mayBecomeLastCopy reports whether a later record could be committed on no intact replica but n. A fault that
-// also destroys n's later writes cannot rely on the replicas that are in sync now.
+// mayBecomeLastCopy reports whether a later record could be committed on no intact replica but n. A fault
+// that also destroys n's later writes cannot rely on the replicas that are in sync now.
 func (r *run) mayBecomeLastCopy(n *clustertest.Node, topic string) bool {
 	return r.isAtRisk(topic, []*clustertest.Node{n}, false)
 }

@@ -17,8 +17,13 @@ func TestLogCopiesGetTheirLinesOnce(t *testing.T) {
 	t.Chdir(t.TempDir())
 	stdout, _ := createLog("stdout")
 	copies, err := openLogCopies([]startscript.LogFile{
-		{Path: "all"}, {Path: "./all"}, {Path: "stdout"}, {Path: "all/unwritable"}, {Path: os.DevNull},
-		{Path: "warnings", Threshold: "WARN"}, {Path: "acls", Prefix: "[authorizer] "},
+		{Path: "all"},
+		{Path: "./all"},
+		{Path: "stdout"},
+		{Path: "all/unwritable"},
+		{Path: os.DevNull},
+		{Path: "warnings", Threshold: "WARN"},
+		{Path: "acls", Prefix: "[authorizer] "},
 	}, []os.FileInfo{stdout})
 	if err == nil {
 		t.Error("the unwritable file is not reported")
