@@ -41,14 +41,25 @@ func ExecWithZKEnv(dir string, args []string) error {
 			return err
 		}
 	}
-	script := "ZOOCFGDIR=$1; ZOOBINDIR=${ZOOBINDIR:-$2}; shift 2\n" + zkEnvScript + `exec "$0" "$@"`
-	bin := filepath.Dir(Executable())
-	if home := backgroundHome(); home == linkedHome() && isDir(filepath.Join(home, "bin")) {
-		bin = filepath.Join(home, "bin")
-	}
-	argv := append([]string{shell, "-c", script, Executable(), dir, bin}, args...)
+	// The default log folder is the same as without these files, whichever installation ZOOBINDIR names.
+	script := "ZOOCFGDIR=$1; kalda_bin=$2; kalda_logs=$3; ZOOBINDIR=${ZOOBINDIR:-$2}; shift 3\n" + zkEnvScript +
+		`if [ "$ZOO_LOG_DIR" = "$kalda_bin/../logs" ]; then ZOO_LOG_DIR=$kalda_logs; fi; exec "$0" "$@"`
+	logs := filepath.Join(backgroundHome(), "logs")
+	argv := append([]string{shell, "-c", script, Executable(), dir, zkBinDir(dir), logs}, args...)
 	err = syscall.Exec(shell, argv, append(os.Environ(), ZKEnvSourcedVariable+"=1"))
 	return fmt.Errorf("running %s: %w", shell, err)
+}
+
+// zkBinDir returns ZOOBINDIR, through which the scripts in configDir find other files. It is the link's
+// folder if the configuration or the logs are in the link's installation.
+func zkBinDir(configDir string) string {
+	home := linkedHome()
+	bin := filepath.Join(home, "bin")
+	isInUse := home == backgroundHome() || schema.SameFile(configDir, zkConfigDirIn(home))
+	if home != "" && isInUse && isDir(bin) {
+		return bin
+	}
+	return filepath.Dir(Executable())
 }
 
 // checkScript refuses a script that the shell would run only in part, because of its encoding or a syntax
