@@ -33,3 +33,16 @@ exec() { printf %s "$SERVER_JVMFLAGS $ZOO_LOG_DIR"; }`)
 		t.Errorf("got %q and %v, want %q", out, err, want)
 	}
 }
+
+func TestALinksUnusedFolderDoesNotHideTheWorkingDirectory(t *testing.T) {
+	called := os.Args[0]
+	t.Cleanup(func() { os.Args[0] = called })
+	for file, want := range map[string]string{"logback.xml": "", "zoo.cfg": "z/conf", "java.env": "z/conf"} {
+		os.Args[0] = linkZKServer(t)
+		writeFile(t, "conf/zoo.cfg", "")
+		writeFile(t, "z/conf/"+file, "")
+		if dir := ZKConfigDir(getenv(nil)); dir != want {
+			t.Errorf("with %s beside the link, the folder is %q, want %q", file, dir, want)
+		}
+	}
+}

@@ -101,7 +101,12 @@ func ZKConfigDir(getenv func(string) string) string {
 	if linkedHome() == "" || own != "" && holdsZKConfig(own) {
 		return own
 	}
-	return cmp.Or(zkConfigDirIn(linkedHome()), own)
+	linked, name := zkConfigDirIn(linkedHome()), cmp.Or(getenv("ZOOCFG"), "zoo.cfg")
+	isInUse := isFile(filepath.Join(linked, name)) || len(zkEnvFiles(linked)) > 0
+	if own == "" && !isInUse && isFile(filepath.Join("conf", name)) {
+		return "" // Without a folder, the tools read this file of the working directory.
+	}
+	return cmp.Or(linked, own)
 }
 
 func zkConfigDirIn(home string) string {
