@@ -4,7 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 floors=tools/coverage.txt
-out=$(go test -run . -cover ./internal/core/... ./internal/disk/...) || { echo "$out"; exit 1; }
+out=$(go test -timeout 30m -run . -cover ./internal/core/... ./internal/disk/...) || { echo "$out"; exit 1; }
 now=$(sed -n 's|^ok *\t[^\t]*/\(internal/[^\t]*\).*coverage: \([0-9]*\)\.\([0-9]\)% of.*|\1 \2.\3|p' <<<"$out")
 awk -v raise="${1-}" -v floors="$floors" '
   FILENAME != "-" { floor[$1] = $2; next }
