@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -51,7 +52,7 @@ func (s *Sender) resendIfRecreated(done func(*kgo.Record, error)) func(*kgo.Reco
 // flushLocked waits for all queued records, and then resends the rejected ones with a new client. The caller
 // must hold sendMu, so nothing is queued meanwhile and records keep their order.
 func (s *Sender) flushLocked() {
-	_ = s.Client.Flush(context.Background()) // It fails only if the context ends.
+	flush(s.Client)
 	s.rejected.mu.Lock()
 	records := s.rejected.records
 	s.rejected.records = nil
@@ -68,5 +69,21 @@ func (s *Sender) flushLocked() {
 			s.Client.Produce(context.Background(), r.record, r.done)
 		}
 	}
-	_ = s.Client.Flush(context.Background())
+	flush(s.Client)
+}
+
+const flushRefreshInterval = 3 * time.Second
+
+// flush waits for a client's queued records. If its producer id is refused while it loads a topic's
+// partitions, franz-go neither sends nor fails that topic's records until it next refreshes its metadata.
+func flush(client *kgo.Client) {
+	for {
+		ctx, cancel := context.WithTimeout(context.Background(), flushRefreshInterval)
+		err := client.Flush(ctx)
+		cancel()
+		if err == nil {
+			return
+		}
+		client.ForceMetadataRefresh()
+	}
 }
