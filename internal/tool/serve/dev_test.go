@@ -82,7 +82,8 @@ func TestDev_Cluster(t *testing.T) {
 	}
 	checkRefusals(t, c)
 	c.Ports = c.Ports[:2]
-	if _, err := new(process).clusterStarters(c, nil, nil); !strings.Contains(fmt.Sprint(err), "use --nodes 3") {
+	p := &process{getenv: func(string) string { return "" }}
+	if _, err := p.clusterStarters(c, nil, nil); !strings.Contains(fmt.Sprint(err), "use --nodes 3") {
 		t.Errorf("with another size: %v", err)
 	}
 }
