@@ -69,6 +69,8 @@ type Topic struct {
 	Partitions        []Partition       `json:"partitions"`
 	// Unselected means that this backup has not read the topic, but holds it as an earlier one did.
 	Unselected bool `json:"unselected,omitempty"`
+	// Faults keep all its partitions from restoring whole.
+	Faults []Fault `json:"faults,omitempty"`
 }
 
 // Partition says that the chunks of a log cover the offsets from Start up to, but not including, End.
@@ -82,6 +84,8 @@ type Partition struct {
 	Stop   *Stop               `json:"stop,omitempty"`
 	// FirstCopy means that no finished backup has read this log to its end.
 	FirstCopy bool `json:"firstCopy,omitempty"`
+	// Generation rises when the cluster has lost copied records, and gives their offsets to others.
+	Generation int `json:"generation,omitempty"`
 }
 
 // Position is a group's committed offset.

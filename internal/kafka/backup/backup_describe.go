@@ -42,7 +42,8 @@ func (b *backupRun) noteAbsent(topic string) {
 // keepUnselected keeps a topic that --topics leaves out as the base has it. After a backup of one topic, a
 // prune would otherwise remove all others.
 func (b *backupRun) keepUnselected(topic string) {
-	if old := b.base.Topic(topic); old != nil {
+	wasRead := func(p backupfile.Partition) bool { return !p.FirstCopy || p.End > p.Start }
+	if old := b.base.Topic(topic); old != nil && slices.ContainsFunc(old.Partitions, wasRead) {
 		kept := *old
 		kept.Unselected = true
 		b.manifest.Topics = append(b.manifest.Topics, kept)

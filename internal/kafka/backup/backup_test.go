@@ -182,8 +182,8 @@ func TestBackup_StopsOnlyTheDivergedPartition(t *testing.T) {
 				r.mentions(r.problems, "t-0", cause, "--start-over t")
 			}
 			r.prune()
-			r.restore(backup.RestoreOptions{Prefix: "old-"}, 0)
-			r.mentions(r.notices, "where its backup stopped")
+			r.restore(backup.RestoreOptions{Prefix: "old-", SkipDamaged: true}, 0)
+			r.mentions(r.notices, "not whole")
 			r.equal([]any{r.read("old-t"), r.position("old-t"), r.read("old-other")}, []any{"0:a 1:b", 1, "0:x"})
 
 			r.backupWith(backup.Options{StartOver: only("t")}, 0)
@@ -210,7 +210,7 @@ func TestBackup_LosesItsCluster(t *testing.T) {
 		r.mentions(r.problems, "_schemas-0 stopped")
 		d := r.another()
 		d.equal(d.restore(backup.RestoreOptions{}, 1).Topics, 1)
-		d.mentions(d.problems, "unfinished")
+		d.mentions(d.problems, "not whole")
 		d.restore(backup.RestoreOptions{SkipDamaged: true}, 0)
 	})
 }
@@ -364,7 +364,7 @@ func TestBackup_OfASourceThatWasPutBack(t *testing.T) {
 			r.mentions(r.problems, "source-truncated")
 			r.write("t", "other")
 		}
-		r.restore(backup.RestoreOptions{Prefix: "r-"}, 0)
+		r.restore(backup.RestoreOptions{Prefix: "r-"}, 1)
 		r.equal(r.read("r-t"), "0:a 1:b")
 	})
 }
@@ -428,7 +428,7 @@ func TestBackup_KeepsAnUnselectedTopicThatHasStopped(t *testing.T) {
 		r.backupWith(backup.Options{}, 1)
 		r.backupWith(backup.Options{Topics: only("b")}, 0)
 		r.prune()
-		r.restore(backup.RestoreOptions{Prefix: "r-"}, 0)
+		r.restore(backup.RestoreOptions{Prefix: "r-"}, 1)
 		r.equal(r.read("r-a"), "0:x")
 		r.backupWith(backup.Options{}, 1)
 	})

@@ -100,6 +100,7 @@ func (c *catalog) manifest(ctx context.Context, id backupfile.ID) (m *backupfile
 	case err != nil:
 		return nil, err
 	case !m.Partial || c.acceptsPartial:
+		m.AddImpliedFaults()
 		return m, nil
 	case id == c.newest():
 		return nil, fmt.Errorf("backup %s is %w", id, ErrUnfinished)

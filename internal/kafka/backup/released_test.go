@@ -20,8 +20,8 @@ func TestFormatVersion1IsRestored(t *testing.T) {
 			r.store.Set("b/"+file.Name, object)
 		}
 		r.equal(r.verify(0).Intact, 2)
-		result := r.restore(backup.RestoreOptions{}, 0)
-		r.mentions(r.notices, "unfinished", "stopped-0 ends at offset 1")
+		result := r.restore(backup.RestoreOptions{SkipDamaged: true}, 0)
+		r.mentions(r.notices, "unfinished", "stopped-0 stopped at offset 1")
 		r.equal([]int{result.Topics, result.Aborted, r.position("t")}, []int{3, 1, 2})
 		r.equal([]string{r.read("t"), r.read("stopped"), r.read("_schemas")}, []string{"1:a 2:committed", "0:x", "0:x"})
 		r.equal(r.overrides("t"), map[string]string{"segment.ms": "777777", "retention.bytes": "999999999"})

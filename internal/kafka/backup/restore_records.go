@@ -200,14 +200,8 @@ func (s *replay) deliver(ctx context.Context, p *partitionRestore, c backupfile.
 // endPartition accounts for the offsets after the last chunk, and gives an empty partition its offsets.
 func (s *replay) endPartition(ctx context.Context, p *partitionRestore) {
 	s.skipTo(p, p.goal)
-	if stop := p.saved.Stop; stop != nil && !p.stopped && p.goal == p.saved.End {
-		if hasDiverged(stop) || s.SkipDamaged || p.topic.saved.Unselected {
-			s.repo.noticef("%v ends at offset %d, where its backup stopped: %s", p.target.Partition, p.goal, stop.Message)
-		} else {
-			s.stop(p, fmt.Errorf("its backup is unfinished at offset %d: %s. To accept that, add --skip-damaged", p.goal, stop.Message))
-		}
-	}
 	if !p.stopped {
+		s.applyVerdict(p)
 		s.deliver(ctx, p, backupfile.Chunk{From: p.goal, To: p.goal})
 	}
 }
