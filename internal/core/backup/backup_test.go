@@ -6,38 +6,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/format/backupfile"
-	"github.com/kalda/kalda/internal/format/batch"
 )
-
-func TestCutAfter(t *testing.T) {
-	// Offsets 10, 11, 13 and 14 have the times 100, 105, 110 and 101. A marker at 15 has 120.
-	meta := batch.MetaWithoutProducer(10, 0, 100)
-	meta.Codec = batch.LZ4
-	batches, _ := batch.Build(nil, meta, []batch.Record{
-		{}, {OffsetDelta: 1, TimestampDelta: 5}, {OffsetDelta: 3, TimestampDelta: 10}, {OffsetDelta: 4, TimestampDelta: 1},
-	})
-	batches, _ = batch.Build(batches, batch.Meta{BaseOffset: 15, BaseTimestamp: 120, Control: true}, []batch.Record{{}})
-	for _, c := range []struct{ logStart, until, to, records int64 }{
-		{0, 99, 10, 0},
-		{0, 104, 11, 1},
-		{0, 105, 13, 2},
-		{0, 119, 15, 4},
-		{0, 120, 20, 5},
-		{14, 101, 15, 4},
-	} {
-		cut, err := CutAfter(backupfile.Chunk{To: 20, Batches: batches}, c.logStart, c.until)
-		var records int64
-		for v, rest, end := batch.Next(cut.Batches); end == nil; v, rest, end = batch.Next(rest) {
-			records += int64(v.Count())
-			if batch.Verify(v) != nil || int64(v.LastOffset()) >= cut.To {
-				t.Errorf("%+v: the batch at %d is invalid", c, v.BaseOffset())
-			}
-		}
-		if err != nil || cut.To != c.to || records != c.records {
-			t.Errorf("%+v: %d records up to %d, %v", c, records, cut.To, err)
-		}
-	}
-}
 
 func TestCoverage(t *testing.T) {
 	c := Coverage{}

@@ -34,6 +34,8 @@ type Manifest struct {
 	ID      ID        `json:"id"`
 	Cluster string    `json:"cluster"`
 	Time    time.Time `json:"time"` // when the backup began
+	// Finished is a time by which the backup had read everything. Release 0.4.0 did not record it.
+	Finished time.Time `json:"finished,omitzero"`
 	// Increments are the backups whose packs hold the records, oldest first.
 	Increments []Increment `json:"increments"`
 	NewBytes   int64       `json:"newBytes"` // of the batches that this backup has added

@@ -205,6 +205,7 @@ func (b *backupRun) writePacks(ctx context.Context, cluster source.Cluster) (man
 		return nil, err
 	}
 	b.manifest.Partial = false
+	b.manifest.Finished = time.Now().UTC()
 	for _, p := range b.copies {
 		p.entry.FirstCopy = p.entry.FirstCopy && p.entry.Stop != nil
 	}

@@ -21,7 +21,7 @@ import (
 type RestoreOptions struct {
 	Backup backupfile.ID
 	Topics func(name string) bool // by their names in the backup; nil for all
-	Until  time.Time              // see backup.CutAfter
+	Until  time.Time              // see backup.Timeline
 	Rename map[string]string
 	Prefix string // for the names that Rename lacks
 
@@ -54,6 +54,8 @@ type restoreRun struct {
 	writer   *destination.Writer
 	brokers  int
 	manifest *backupfile.Manifest
+	timeline *backup.Timeline // that has planned the manifest; nil without a time limit
+	tag      restoreTag
 	topics   []*topicRestore
 	result   Restored
 }

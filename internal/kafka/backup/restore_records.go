@@ -11,10 +11,8 @@ import (
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/backup"
-	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/backupfile"
 	"github.com/kalda/kalda/internal/format/mirrortag"
-	"github.com/kalda/kalda/internal/format/schemalog"
 	"github.com/kalda/kalda/internal/kafka/mirror/destination"
 )
 
@@ -25,7 +23,7 @@ type partitionRestore struct {
 	target destination.Target
 
 	next   int64 // the first offset that no chunk has delivered
-	goal   int64 // the backup's end, or where the time limit ends the partition
+	goal   int64 // where the partition ends
 	logEnd int64 // on the destination
 	open   int   // transactions at logEnd
 
@@ -75,7 +73,7 @@ func (r *restoreRun) restoreRecords(ctx context.Context) error {
 		start, selected := starts[c.Log]
 		return selected && c.To > start && !s.logs[c.Log].ended.Load()
 	}
-	if err := r.repo.scan(ctx, r.manifest, wanted, func(p pack) error { return s.usePack(ctx, p) }); err != nil {
+	if err := r.scan(ctx, wanted, func(p pack) error { return s.usePack(ctx, p) }); err != nil {
 		return err
 	}
 	for _, t := range r.topics {
@@ -173,17 +171,6 @@ func (s *replay) useChunk(ctx context.Context, p *partitionRestore, c backupfile
 	if p.stopped {
 		return
 	}
-	// A record can be older than its schema, so the time limit spares the schemas.
-	if !s.Until.IsZero() && p.topic.saved.Name != schemalog.Topic {
-		cut, err := backup.CutAfter(c, p.saved.Start, s.Until.UnixMilli())
-		if err != nil {
-			s.stop(p, fmt.Errorf("reading the timestamps from offset %d on: %w", c.From, err))
-			return
-		}
-		if cut.To < c.To {
-			c, p.goal = cut, cut.To
-		}
-	}
 	s.result.Bytes += int64(len(c.Batches))
 	s.deliver(ctx, p, c)
 }
@@ -261,18 +248,9 @@ func (s *replay) conclude(t *topicRestore) {
 		s.concludeComparison(t)
 		return
 	}
-	var leftOut int64
 	for _, p := range t.partitions {
-		leftOut += p.saved.End - p.goal
 		if p.open > 0 && !t.failed {
 			s.repo.noticef("%v ends with open transactions (%d), which are aborted; they may be committed in other partitions", p.target.Partition, p.open)
 		}
-	}
-	if leftOut == 0 {
-		return
-	}
-	s.repo.noticef("--until leaves out the last %d offsets of topic %s", leftOut, t.name)
-	if mirror.RetentionOf(t.name, settingsOf(t.saved)).Compacted {
-		s.repo.noticef("topic %s is compacted, so a key that changed after --until may have an older value or none; a backup from before that time has all keys", t.name)
 	}
 }

@@ -23,80 +23,60 @@ func (r *restoreRun) selects(topic string) bool { return r.Topics == nil || r.To
 
 func (r *restoreRun) newName(topic string) string { return cmp.Or(r.Rename[topic], r.Prefix+topic) }
 
-// sourceOf names the backup and the time limit in place of a cluster. Brokers thus refuse to let a different
-// restore continue this one.
-func (r *restoreRun) sourceOf(id backupfile.ID, topic string) mirrortag.Source {
-	s := mirrortag.Source{Restore: true, Cluster: string(id), Topic: topic}
-	if !r.Until.IsZero() {
-		s.Cluster += "@" + r.Until.UTC().Format(time.RFC3339Nano)
-	}
-	return s
+// restoreTag takes the place of a cluster in the setting of a topic that is being restored. Brokers thus
+// refuse to let a different restore continue this one.
+type restoreTag struct {
+	backup backupfile.ID // the last that is read
+	until  string
+	base   backupfile.ID // the first that is read; only with a time limit, and not in release 0.4.0
 }
 
-// chooseBackup prefers the backup that the operator names, then that of an interrupted restore, then the
-// first that reaches the time limit, and then the latest.
-func (r *restoreRun) chooseBackup(ctx context.Context, c *catalog, mirrors []destination.Mirror,
-) (*backupfile.Manifest, error) {
-	if r.Backup != "" {
-		return c.choose(ctx, r.Backup)
-	}
+func (t restoreTag) String() string {
+	return strings.TrimRight(fmt.Sprintf("%s@%s@%s", t.backup, t.until, t.base), "@")
+}
+
+func parseRestoreTag(text string) restoreTag {
+	last, rest, _ := strings.Cut(text, "@")
+	until, base, _ := strings.Cut(rest, "@")
+	return restoreTag{backup: backupfile.ID(last), until: until, base: backupfile.ID(base)}
+}
+
+// findInterrupted returns the tag of an unfinished restore with the same options, or the zero tag.
+func (r *restoreRun) findInterrupted(c *catalog, mirrors []destination.Mirror) restoreTag {
 	for _, m := range mirrors {
-		text, _, _ := strings.Cut(m.Setting.Source.Cluster, "@")
-		id, topic := backupfile.ID(text), m.Setting.Source.Topic
-		isOurs := m.Setting.Source == r.sourceOf(id, topic) && r.selects(topic) && r.newName(topic) == m.Name
-		if isOurs && slices.Contains(c.ids, id) {
-			r.repo.noticef("resuming the restore of backup %s, which has not finished topic %s", id, m.Name)
-			return c.choose(ctx, id)
+		source := m.Setting.Source
+		tag := parseRestoreTag(source.Cluster)
+		sameTopic := source.Restore && r.selects(source.Topic) && r.newName(source.Topic) == m.Name
+		samePoint := tag.until == r.tag.until && cmp.Or(r.tag.backup, tag.backup) == tag.backup
+		if sameTopic && samePoint && slices.Contains(c.ids, tag.backup) {
+			r.repo.noticef("resuming the restore of backup %s, which has not finished topic %s", tag.backup, m.Name)
+			return tag
 		}
 	}
-	if r.Until.IsZero() {
-		return c.choose(ctx, Latest)
-	}
-	for _, id := range c.ids {
-		if id.Time().Before(r.Until.Truncate(time.Second)) {
-			continue
-		}
-		m, err := c.manifest(ctx, id)
-		switch {
-		case errors.Is(err, errSuperseded):
-		case errors.Is(err, ErrUnfinished):
-			r.repo.Notice(err.Error())
-		case err != nil:
-			return nil, fmt.Errorf("%w; --backup chooses another", err)
-		case !m.Time.Before(r.Until):
-			return m, nil
-		}
-	}
-	return c.choose(ctx, Latest)
+	return restoreTag{}
 }
 
-// rewindStarts gives the partitions their log starts of the last backup before the time limit. The chosen
-// backup is later, so it lacks what has been deleted since, which may be the reason for the restore.
-func (r *restoreRun) rewindStarts(ctx context.Context, c *catalog) error {
-	older := *c
-	older.ids = slices.DeleteFunc(slices.Clone(c.ids), func(id backupfile.ID) bool { return id > r.manifest.ID })
-	earlier, _, err := older.findNewest(ctx, func(m *backupfile.Manifest) bool { return m.Time.Before(r.Until) })
-	if earlier == nil {
-		return err
+// chooseBackup prefers the backup that the operator names, then that of an interrupted restore, and then the
+// latest. With a time limit, it combines several.
+func (r *restoreRun) chooseBackup(ctx context.Context, c *catalog, mirrors []destination.Mirror,
+) (chosen *backupfile.Manifest, err error) {
+	if !r.Until.IsZero() {
+		r.tag.until = r.Until.UTC().Format(time.RFC3339Nano)
 	}
-	for _, t := range r.manifest.Topics {
-		old := earlier.Topic(t.Name)
-		if old == nil || !r.selects(t.Name) {
-			continue
+	if r.Backup != "" {
+		if chosen, err = c.choose(ctx, r.Backup); err != nil {
+			return nil, err
 		}
-		sharesPacks, lacksRecords := beginsWith(r.manifest.Increments, earlier.Increments), false
-		for i := range min(len(t.Partitions), len(old.Partitions)) {
-			p, was := &t.Partitions[i], old.Partitions[i]
-			if sharesPacks && p.Log == was.Log {
-				p.Start = was.Start
-			}
-			lacksRecords = lacksRecords || p.Start > was.Start || t.ID != old.ID
-		}
-		if lacksRecords {
-			r.repo.noticef("topic %s has lost records since backup %s; to restore those, add --backup %[2]s", t.Name, earlier.ID)
-		}
+		r.tag.backup = chosen.ID
 	}
-	return nil
+	resumed := r.findInterrupted(c, mirrors)
+	if chosen == nil && (resumed.backup != "" || r.Until.IsZero()) {
+		chosen, err = c.choose(ctx, cmp.Or(resumed.backup, Latest))
+	}
+	if err != nil || r.Until.IsZero() {
+		return chosen, err
+	}
+	return r.planUntil(ctx, c, chosen, resumed)
 }
 
 // selectTopics chooses the backup, its topics and their names.
@@ -108,11 +88,7 @@ func (r *restoreRun) selectTopics(ctx context.Context, mirrors []destination.Mir
 	if r.manifest, err = r.chooseBackup(ctx, c, mirrors); err != nil {
 		return err
 	}
-	if !r.Until.IsZero() && r.Backup == "" {
-		if err := r.rewindStarts(ctx, c); err != nil {
-			return err
-		}
-	}
+	r.tag.backup = r.manifest.ID
 	oldNames := map[string]string{}
 	for i := range r.manifest.Topics {
 		saved := &r.manifest.Topics[i]
@@ -146,16 +122,14 @@ func (r *restoreRun) selectTopics(ctx context.Context, mirrors []destination.Mir
 	if r.manifest.Topic(schemalog.Topic) != nil && !r.selects(schemalog.Topic) {
 		r.repo.Notice("--topics leaves out _schemas, which holds the schemas that records may refer to")
 	}
-	if r.manifest.Time.Before(r.Until) {
-		r.repo.noticef("backup %s began before --until, so it may end earlier than that", r.manifest.ID)
-	}
 	return nil
 }
 
 func (r *restoreRun) newTopic(saved *backupfile.Topic) *topicRestore {
 	settings := settingsOf(saved)
 	t := &topicRestore{
-		saved: saved, name: r.newName(saved.Name), source: r.sourceOf(r.manifest.ID, saved.Name),
+		saved: saved, name: r.newName(saved.Name),
+		source: mirrortag.Source{Restore: true, Cluster: r.tag.String(), Topic: saved.Name},
 		expiry: backup.NewExpiry(settings.Get(keyPolicy), settings.Get(keyRetention)),
 	}
 	for i, p := range saved.Partitions {

@@ -115,7 +115,7 @@ func TestRestore_UntilATime(t *testing.T) {
 		r.equal(r.restore(o, 0).Backup, covering)
 		r.equal(r.restore(o, 0).Unchanged, 1)
 		r.write("r-t", "next")
-		r.equal([]any{r.read("r-t"), r.position("r-t")}, []any{"0:-5 1:0 2:next", 2})
+		r.equal([]any{r.read("r-t"), r.position("r-t")}, []any{"0:-5 1:0 2:next", 0})
 	})
 }
 
@@ -309,12 +309,12 @@ func TestRestore_BesideAnActiveGroup(t *testing.T) {
 	})
 }
 
-func TestRestore_UntilNamesTheBackupThatHoldsTheDeletedTopic(t *testing.T) {
+func TestRestore_UntilBringsBackADeletedTopic(t *testing.T) {
 	run(t, func(r *rig) {
 		r.CreateTopic("a", 1, 1)
 		r.CreateTopic("b", 1, 1)
 		r.write("a", "precious")
-		holder := r.backup()
+		r.backup()
 		time.Sleep(2 * time.Second)
 		until := time.Now().Add(-time.Second)
 		r.deleteTopic("a")
@@ -323,6 +323,6 @@ func TestRestore_UntilNamesTheBackupThatHoldsTheDeletedTopic(t *testing.T) {
 		r.CreateTopic("a", 1, 1)
 		r.backup()
 		r.restore(backup.RestoreOptions{Prefix: "r-", Until: until}, 0)
-		r.mentions(r.notices, "use --backup "+string(holder.ID))
+		r.equal(r.read("r-a"), "0:precious")
 	})
 }

@@ -38,7 +38,7 @@ func TestRestore_UntilKeepsWhatTheFirstBackupHolds(t *testing.T) {
 	}
 }
 
-func TestRestore_UntilNamesANewTopicThatWasLeftOut(t *testing.T) {
+func TestRestore_UntilFindsANewTopicThatWasLeftOut(t *testing.T) {
 	run(t, func(r *rig) {
 		r.CreateTopic("b", 1, 1)
 		r.backup()
@@ -48,7 +48,7 @@ func TestRestore_UntilNamesANewTopicThatWasLeftOut(t *testing.T) {
 		r.backupWith(backup.Options{Topics: only("b")}, 0)
 		r.backup()
 		r.restore(backup.RestoreOptions{Prefix: "r-", Until: until}, 0)
-		r.mentions(r.notices, "left out, such as fresh")
+		r.equal(r.read("r-fresh"), "0:x")
 	})
 }
 

@@ -21,8 +21,8 @@ If it is interrupted, run it again.`
 // Restore runs `kalda restore`.
 func Restore(env *cli.Env, args []string) int {
 	flags := slices.Concat([]opt.Flag{opt.Value("from", "url", urlHelp)}, clusterFlags(), []opt.Flag{
-		opt.Value("backup", "id", "The backup to restore (default: the latest, or the first that reaches --until)."),
-		opt.Value("until", "time", "End each partition before its first record or transaction marker with a later timestamp. Give 2027-01-31T12:00:00Z, the same with an offset, or Unix milliseconds."),
+		opt.Value("backup", "id", "The backup to restore (default: the latest, or those around --until)."),
+		opt.Value("until", "time", "Restore the last backup before this time, and add the later records up to it. Give 2027-01-31T12:00:00Z, the same with an offset, or Unix milliseconds."),
 		opt.Values("rename", "old=new", "Restore a topic under another name. May be repeated."),
 		opt.Value("prefix", "text", "Put this before the name of each topic that --rename does not name."),
 		opt.Value("replication-factor", "count", "Replicas of each partition (default: as many as it had, as far as there are brokers)."),
