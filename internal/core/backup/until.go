@@ -31,7 +31,8 @@ type Timeline struct {
 	base *backupfile.Manifest // nil if there is none
 	last *backupfile.Manifest // the newest that was added, or the base
 	// knowsAllTopics means that a backup of the whole cluster that began after the time has been added.
-	knowsAllTopics bool
+	knowsAllTopics   bool
+	addsTransactions bool // in any history
 
 	topics     map[string][]*topicHistory // A name has several if its topic was recreated.
 	increments []backupfile.Increment     // of all the backups, each once
@@ -58,6 +59,7 @@ type history struct {
 
 	compacted         bool
 	mayLackTombstones bool
+	addsTransactions  bool  // after the base
 	gap               Range // the first offsets that the cluster deleted before a backup had copied them
 	diverged          bool  // A later copy does not continue the earlier one.
 	survey
@@ -69,9 +71,10 @@ type span struct {
 	of      *history
 	point   *point
 	log     backupfile.LogID
-	start   int64          // of the log in that backup; above From after a gap
-	last    mirror.BatchID // the span's last batch
-	follows mirror.BatchID // the last batch of the span before, if that is in another log
+	start   int64             // of the log in that backup; above From after a gap
+	last    mirror.BatchID    // the span's last batch
+	follows mirror.BatchID    // the last batch of the span before, if that is in another log
+	undone  backupfile.Undone // by that backup
 }
 
 // point is what spans need to know of their backup.
@@ -252,7 +255,7 @@ func (l *Timeline) extend(h *history, p backupfile.Partition, retention mirror.R
 	h.compacted = h.compacted || retention.Compacted
 	s := &span{
 		Range: Range{h.entry.End, p.End}, of: h, point: at,
-		log: p.Log, start: p.Start, last: readerPosition(p).Last,
+		log: p.Log, start: p.Start, last: readerPosition(p).Last, undone: p.Undone,
 	}
 	before := s
 	if len(h.spans) > 0 {
@@ -275,7 +278,7 @@ func (l *Timeline) extend(h *history, p backupfile.Partition, retention mirror.R
 		s.follows = before.last
 		h.mayLackTombstones = h.mayLackTombstones || at.endMs-l.sinceMs() > retention.DeleteRetentionMs
 	}
-	h.entry.End, h.entry.Stop = p.End, p.Stop
+	h.entry.End, h.entry.Stop, h.entry.Undone = p.End, p.Stop, p.Undone
 	h.spans = append(h.spans, s)
 	l.spans[p.Log] = append(l.spans[p.Log], s)
 }

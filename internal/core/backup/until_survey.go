@@ -64,6 +64,9 @@ func (l *Timeline) Survey(pack backupfile.PackID, c backupfile.Chunk) {
 	h := s.of
 	h.next = max(h.next, s.From, s.start)
 	for v, rest, err := batch.Next(c.Batches); err == nil; v, rest, err = batch.Next(rest) {
+		if v.Transactional() {
+			h.addsTransactions, l.addsTransactions = true, true
+		}
 		if s.isContradictedBy(v) && h.evidence == uncut {
 			h.diverged, h.evidence, h.cut = true, byBroker, s.From
 		}

@@ -44,6 +44,8 @@ type Manifest struct {
 	ACLs       []ACL       `json:"acls,omitempty"`
 	// Omissions say what the cluster did not reveal.
 	Omissions []string `json:"omissions,omitempty"`
+	// Cut says whether transactions restore whole.
+	Cut Cut `json:"cut,omitempty"`
 	// Partial marks the progress of an unfinished backup. It can be continued, but not restored.
 	Partial bool `json:"partial,omitempty"`
 	// AbsentPacks counts the packs of Increments that were gone, and were found not to be needed.
@@ -84,6 +86,7 @@ type Partition struct {
 	Resume json.RawMessage     `json:"resume,omitempty"`
 	Groups map[string]Position `json:"groups,omitempty"`
 	Stop   *Stop               `json:"stop,omitempty"`
+	Undone Undone              `json:"undone,omitempty"`
 	// FirstCopy means that no finished backup has read this log to its end.
 	FirstCopy bool `json:"firstCopy,omitempty"`
 	// Generation rises when the cluster has lost copied records, and gives their offsets to others.

@@ -37,6 +37,8 @@ type backupRun struct {
 	earlier []backupfile.Increment // those before its own
 	leases  []backupfile.Lease
 	packs   *packWriter
+
+	transactions *transactionWatch
 }
 
 // Backup copies what the cluster has gained since the latest backup, and returns the new manifest. A

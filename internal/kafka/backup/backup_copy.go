@@ -180,6 +180,7 @@ func (c *copying) onFetched(ctx context.Context, f source.Fetched) {
 		})
 		c.manifest.NewBytes += int64(len(f.Batches))
 	}
+	c.transactions.onFetched(f)
 	p.Position, p.entry.End = f.Next, f.Next.Offset
 	c.noteProgress(len(f.Batches))
 	c.lastRecordsAt = time.Now()

@@ -18,6 +18,7 @@ type round struct {
 	manifest *backupfile.Manifest
 	copies   []*partitionCopy
 	problems []string // other than stopped partitions
+	isFinal  bool     // The next round has failed, so nothing more may be copied.
 
 	positionsAt, lastRecordsAt time.Time
 }
@@ -37,29 +38,40 @@ func (r *round) faults() int {
 	return n
 }
 
-// copyRounds keeps the round before if the cluster fails during a later one.
+// copyRounds copies until a round is short, and then finds the cut between transactions.
 func (b *backupRun) copyRounds(ctx context.Context, cluster source.Cluster) error {
+	b.transactions = newTransactionWatch(b.base)
 	if err := b.copyRound(ctx, cluster); err != nil {
 		return err
 	}
-	for before := time.Duration(math.MaxInt64); len(b.problems) == 0 && backup.NeedsRound(b.length(), before); {
-		cluster, err := source.Describe(ctx, b.client)
-		if err != nil || cluster.ID != b.manifest.Cluster {
-			return context.Cause(ctx)
-		}
-		last, packs := b.round, len(b.packs.keys)
-		next := *last.manifest
-		next.Topics, next.ACLs, next.Omissions = nil, nil, nil
-		b.round = round{base: last.manifest, manifest: &next}
-		if err := b.copyRound(ctx, cluster); err != nil {
+	before := time.Duration(math.MaxInt64)
+	for !b.isFinal && len(b.problems) == 0 && backup.NeedsRound(b.length(), before) {
+		before = b.length()
+		if err := b.copyNextRound(ctx); err != nil {
 			return err
 		}
-		if b.faults() > last.faults() {
-			b.round = last
-			_ = deleteAll(ctx, b.repo.withPatience(0), b.packs.keys[packs:]) // No manifest counts them.
-			return nil
-		}
-		before = last.length()
+	}
+	return b.cutTransactions(ctx)
+}
+
+// copyNextRound keeps the round before, as the final one, if the cluster fails.
+func (b *backupRun) copyNextRound(ctx context.Context) error {
+	cluster, err := source.Describe(ctx, b.client)
+	if err != nil || cluster.ID != b.manifest.Cluster {
+		b.isFinal = true
+		return context.Cause(ctx)
+	}
+	last, packs := b.round, len(b.packs.keys)
+	next := *last.manifest
+	next.Topics, next.ACLs, next.Omissions = nil, nil, nil
+	b.round = round{base: last.manifest, manifest: &next}
+	if err := b.copyRound(ctx, cluster); err != nil {
+		return err
+	}
+	if b.faults() > last.faults() {
+		b.round = last
+		b.isFinal = true
+		_ = deleteAll(ctx, b.repo.withPatience(0), b.packs.keys[packs:]) // No manifest counts them.
 	}
 	return nil
 }
@@ -83,6 +95,11 @@ func (b *backupRun) copyRound(ctx context.Context, cluster source.Cluster) error
 	if err := b.copyPartitions(ctx, schemas); err != nil {
 		return err
 	}
+	return b.finishRound(ctx)
+}
+
+// finishRound brings the manifest up to date with what has been copied.
+func (b *backupRun) finishRound(ctx context.Context) error {
 	for _, p := range b.copies {
 		p.finish()
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/backup"
+	"github.com/kalda/kalda/internal/core/cut"
 	"github.com/kalda/kalda/internal/format/backupfile"
 	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/kafka/mirror/destination"
@@ -172,6 +173,7 @@ func (s *replay) useChunk(ctx context.Context, p *partitionRestore, c backupfile
 		return
 	}
 	s.result.Bytes += int64(len(c.Batches))
+	c.Batches = cut.Undo(c.Batches, p.saved.Undone)
 	s.deliver(ctx, p, c)
 }
 
@@ -250,7 +252,7 @@ func (s *replay) conclude(t *topicRestore) {
 	}
 	for _, p := range t.partitions {
 		if p.open > 0 && !t.failed {
-			s.repo.noticef("%v ends with open transactions (%d), which are aborted; they may be committed in other partitions", p.target.Partition, p.open)
+			s.reportOpen(p)
 		}
 	}
 }

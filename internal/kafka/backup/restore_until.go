@@ -61,7 +61,7 @@ func (r *restoreRun) planUntil(ctx context.Context, c *catalog, last *backupfile
 	if resumed.backup == "" || resumed.base != "" {
 		r.tag.base = first.ID
 	}
-	return m, nil
+	return m, r.cutPlan(ctx, m)
 }
 
 // findPointBefore returns the last of some backups that had ended by the time limit, or nil.
