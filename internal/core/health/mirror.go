@@ -10,13 +10,16 @@ import (
 )
 
 const (
-	// maxMirrorSilence is the age at which a status shows that its tool no longer runs.
-	maxMirrorSilence = mirrorlog.MaxHeartbeatInterval + 15*time.Second
+	// MaxMirrorSilence is the age at which a status shows that its tool no longer runs.
+	MaxMirrorSilence = mirrorlog.MaxHeartbeatInterval + 15*time.Second
 	// maxMirrorDelay is how far a mirror may be behind. It excuses a failover in either cluster.
 	maxMirrorDelay = 30 * time.Second
+	// mirrorStartTime excuses the errors of a mirror whose topics and coordinators are still being created.
+	mirrorStartTime = 10 * time.Second
 )
 
-// Mirror is a topic that `kalda mirror` or `kalda restore` writes.
+// Mirror is a topic that `kalda mirror` or `kalda restore` writes. Without a Setting, it is one that a
+// running mirror selects and does not copy.
 type Mirror struct {
 	Topic   string
 	ID      meta.UUID
@@ -51,6 +54,7 @@ const (
 	StatePromoting
 	StateRestoring
 	StateStopped // Some partition would differ from its source.
+	StateOmitted // It is refused, or was made writable while the source is in use.
 )
 
 // NeedsStatus reports whether State depends on the tool's status. A promotion and a restore write none.
@@ -69,14 +73,19 @@ func (m *Mirror) State() MirrorState {
 		return StateUnknown
 	case m.Status != nil && m.Status.Stopped > 0:
 		return StateStopped
-	case m.Status == nil || m.Age > maxMirrorSilence:
+	case m.Status == nil || m.Age > MaxMirrorSilence:
 		return StateNotRunning
 	}
+	isStarting := m.Status.Time.Sub(m.Status.Started) < mirrorStartTime
 	delay, hasCaughtUp := m.Delay()
 	hasRecords := hasCaughtUp && delay <= maxMirrorDelay
 	hasGroups := m.Status.Time.Sub(m.Status.Groups) <= maxMirrorDelay
 	switch {
-	case m.Status.Problem != "" && !(hasRecords && hasGroups):
+	case m.Status.Omission == mirrorlog.Missing || m.Status.Omission == mirrorlog.Unreadable:
+		return StateFailing
+	case m.Status.Omission != "":
+		return StateOmitted
+	case m.Status.Problem != "" && !isStarting && !(hasRecords && hasGroups):
 		return StateFailing
 	case hasRecords:
 		return StateCurrent
@@ -84,6 +93,28 @@ func (m *Mirror) State() MirrorState {
 		return StateBehind
 	}
 	return StateFirstCopy
+}
+
+// NotCopied returns why a topic with a Status is not being copied, or "". It decides the exit code of `kalda
+// mirror status`. A mirror that is behind still copies, and a run with --once is meant to end.
+func (m *Mirror) NotCopied() string {
+	switch m.State() {
+	case StatePromoting:
+		return "its promotion is unfinished"
+	case StateStopped:
+		return m.Status.Cause
+	case StateFailing, StateOmitted:
+		return m.Status.Problem
+	case StateNotRunning:
+		if m.Status.Omission != "" {
+			return m.Status.Problem
+		}
+		if !m.Status.Started.IsZero() {
+			return "its mirror is no longer running"
+		}
+	case StateCurrent, StateUnknown, StateFirstCopy, StateBehind, StateRestoring:
+	}
+	return ""
 }
 
 // Delay returns how far the mirror was behind when the tool wrote its status.

@@ -86,6 +86,14 @@ func (e *evaluation) mirrorFinding(state MirrorState, g *mirrorGroup) *Finding {
 		return topics.finding(MirrorStopped, Error,
 			fmt.Sprintf("the mirror of %s has stopped %d of its partitions%s", topics, g.stopped, e.toolSays(g.first, example)),
 			status+" gives each cause, and the runbook its remedy.")
+	case StateOmitted:
+		example := g.first.Status.Problem
+		if g.topics.count > 1 {
+			example = "for " + g.first.Topic + ", " + example
+		}
+		return topics.finding(MirrorStopped, Error,
+			fmt.Sprintf("the mirror of %s runs, but copies nothing%s", topics, e.toolSays(g.first, example)),
+			status+" gives each cause, and the runbook its remedy.")
 	}
 	return nil
 }

@@ -73,3 +73,37 @@ func TestMirrorsCauseIsPlainAndPrivate(t *testing.T) {
 		}
 	}
 }
+
+func TestMirrorNotCopiedAgreesWithTheFindings(t *testing.T) {
+	var m *Mirror
+	omit := func(o mirrorlog.Omission) { m.Status.Omission, m.Status.Problem = o, "why" }
+	for i, tc := range []struct {
+		finding, reason string
+		change          func()
+	}{
+		{"", "", func() {}},
+		{"warning:mirror-failing", "why", func() { omit(mirrorlog.Missing) }},
+		{"warning:mirror-failing", "why", func() { omit(mirrorlog.Unreadable) }},
+		{"error:mirror-stopped", "why", func() { omit(mirrorlog.Refused) }},
+		{"error:mirror-stopped", "why", func() { omit(mirrorlog.Stranded) }},
+		{"error:mirror-stopped", "why", func() { omit("of a later release") }},
+		{"error:mirror-stopped", "why", func() { m.Status.Stopped, m.Status.Cause = 1, "why" }},
+		{"warning:mirror-not-running", "", func() { m.Age = time.Hour }}, // after --once
+		{"warning:mirror-not-running", "why", func() { omit(mirrorlog.Missing); m.Age = time.Hour }},
+		{"warning:mirror-not-running", "its mirror is no longer running", func() {
+			m.Status.Started, m.Age = m.Status.Time, time.Hour
+		}},
+		{"warning:promotion-unfinished", "its promotion is unfinished", func() {
+			m.Setting.State = mirrortag.Sealed
+		}},
+	} {
+		c := healthyCluster()
+		for _, topic := range []string{"orders", "audit"} {
+			m = addMirror(c, topic)
+			tc.change()
+		}
+		if got := summarize(t, c.Findings(nil)); got != tc.finding || m.NotCopied() != tc.reason {
+			t.Errorf("case %d: got %q and %q", i, got, m.NotCopied())
+		}
+	}
+}

@@ -150,15 +150,18 @@ func ResumePosition(copyEnd int64, known ...Position) (best Position) {
 type CopiedOffset struct {
 	Offset   int64
 	Metadata string
-	// Consumed means that a consumer may have committed it: it has a leader epoch, which a mirror never commits,
-	// or its group has had members on the destination.
-	Consumed bool
+	HasEpoch bool // It has a leader epoch, which a mirror never commits.
 }
+
+// IsConsumers reports whether a consumer on the destination has committed the offset. recorded is the highest
+// that a mirror may have left there, or NoOffset. Membership proves nothing: Flink never joins its group, and
+// after a failback every group has had members.
+func (c CopiedOffset) IsConsumers(recorded int64) bool { return c.HasEpoch || c.Offset > recorded }
 
 // Replaces reports whether the source's offset takes the place of the destination's. It does so even after a
 // rewind, unless a consumer has moved to the destination early and has read further there.
-func (o GroupOffset) Replaces(current CopiedOffset) bool {
-	if current.Consumed {
+func (o GroupOffset) Replaces(current CopiedOffset, recorded int64) bool {
+	if current.IsConsumers(recorded) {
 		return o.Offset > current.Offset
 	}
 	return o.Offset != current.Offset || o.Metadata != current.Metadata

@@ -45,16 +45,22 @@ func (s Status) Encode() []byte {
 	b = kbin.AppendVarlong(b, s.Lag)
 	b = kbin.AppendVarint(b, s.Stopped)
 	b = appendText(b, s.Cause)
-	return appendText(b, s.Problem)
+	b = appendText(b, s.Problem)
+	b = appendText(b, string(s.Omission))
+	return appendTimes(b, s.Started)
 }
 
 // DecodeStatus decodes a value of StatusPartition.
 func DecodeStatus(value []byte) (Status, error) {
 	return decode(value, func(r *kbin.Reader) Status {
-		return Status{
+		s := Status{
 			TopicID: r.Uuid(), Time: readTime(r), CaughtUp: readTime(r), Groups: readTime(r),
 			Lag: r.Varlong(), Stopped: r.Varint(), Cause: readText(r), Problem: readText(r),
 		}
+		if len(r.Src) > 0 {
+			s.Omission, s.Started = Omission(readText(r)), readTime(r)
+		}
+		return s
 	})
 }
 
@@ -120,7 +126,8 @@ func (p Promotion) Encode() []byte {
 		b = kbin.AppendVarlong(b, e.Copy)
 		b = kbin.AppendVarlong(b, e.Source)
 	}
-	return b
+	b = kbin.AppendUuid(b, p.SourceID)
+	return kbin.AppendBool(b, p.Diverged)
 }
 
 // DecodePromotion decodes a value of KindPromotion.
@@ -132,6 +139,9 @@ func DecodePromotion(value []byte) (Promotion, error) {
 		}
 		for n := min(r.Varint(), maxEnds); n > 0 && r.Ok(); n-- {
 			p.Ends = append(p.Ends, Ends{Copy: r.Varlong(), Source: r.Varlong()})
+		}
+		if len(r.Src) > 0 {
+			p.SourceID, p.Diverged = r.Uuid(), r.Bool()
 		}
 		return p
 	})

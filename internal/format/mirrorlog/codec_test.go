@@ -14,20 +14,27 @@ type encoder interface{ Encode() []byte }
 var (
 	id         = [16]byte{0: 0xaa, 15: 0xbb}
 	key        = Key{KindStop, "t", 3, ""}
-	status     = Status{id, time.UnixMilli(1), time.Time{}, time.UnixMilli(2), 3, 4, "c", "p"}
+	status     = Status{id, time.UnixMilli(1), time.Time{}, time.UnixMilli(2), 3, 4, "c", "p", "o", time.UnixMilli(5)}
 	checkpoint = Checkpoint{id, 1, Batch{2, -1, 3, 4, 5}, 6, true, 7}
 	stop       = Stop{id, "c", "m", 1}
-	promotion  = Promotion{id, "c", time.UnixMilli(1), true, time.UnixMilli(2), time.UnixMilli(3), 4, []Ends{{5, -1}}}
+	promotion  = Promotion{
+		id, "c", time.UnixMilli(1), true, time.UnixMilli(2), time.UnixMilli(3), 4, []Ends{{5, -1}}, id, true,
+	}
 )
 
+// checkFormat takes a space in want for the end of the record of release 0.4.0.
 func checkFormat[T encoder](t *testing.T, record T, decode func([]byte) (T, error), want string) {
 	t.Helper()
 	b := record.Encode()
-	if got := hex.EncodeToString(b); got != want {
+	if got := hex.EncodeToString(b); got != strings.ReplaceAll(want, " ", "") {
 		t.Errorf("%T is encoded as %s, want %s", record, got, want)
 	}
 	for n := range b {
-		if _, err := decode(b[:n]); !errors.Is(err, ErrMalformed) {
+		wantErr := ErrMalformed
+		if 2*n == strings.Index(want, " ") {
+			wantErr = nil
+		}
+		if _, err := decode(b[:n]); !errors.Is(err, wantErr) {
 			t.Errorf("%d bytes of a %T: %v", n, record, err)
 		}
 	}
@@ -41,10 +48,10 @@ func TestStoredFormat(t *testing.T) {
 	checkFormat(t, key, DecodeKey, "02027406")
 	checkFormat(t, Key{KindPosition, "t", 3, "g"}, DecodeKey, "040274060267")
 	checkFormat(t, Position{id, 1}, DecodePosition, head+"02")
-	checkFormat(t, status, DecodeStatus, head+"020004060802630270")
+	checkFormat(t, status, DecodeStatus, head+"020004060802630270 026f0a")
 	checkFormat(t, checkpoint, DecodeCheckpoint, head+"0204010600000004000000050c010e")
 	checkFormat(t, stop, DecodeStop, head+"0263026d02")
-	checkFormat(t, promotion, DecodePromotion, head+"02630204060108020a01")
+	checkFormat(t, promotion, DecodePromotion, head+"02630204060108020a01 "+head[2:]+"01")
 }
 
 func TestLaterVersionIsRefused(t *testing.T) {
@@ -73,10 +80,13 @@ func checkRoundTrip[T encoder](t *testing.T, b []byte, decode func([]byte) (T, e
 }
 
 func FuzzDecode(f *testing.F) {
-	for _, record := range []encoder{key, status, checkpoint, stop, promotion} {
+	for _, record := range []encoder{key, OmissionKey{"t", "c d"}, status, checkpoint, stop, promotion} {
 		f.Add(record.Encode())
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
+		if key, ok := DecodeOmissionKey(b); ok && string(key.Encode()) != string(b) {
+			t.Errorf("%q became %+v", b, key)
+		}
 		checkRoundTrip(t, b, DecodeKey)
 		checkRoundTrip(t, b, DecodeStatus)
 		checkRoundTrip(t, b, DecodeCheckpoint)

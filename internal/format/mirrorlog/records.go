@@ -13,7 +13,7 @@ const Topic = "__kalda_mirror"
 
 // The partitions of Topic.
 const (
-	// StatusPartition holds a Status for each topic, whose key is the topic's name.
+	// StatusPartition holds a Status for each topic, whose key is the topic's name or an OmissionKey.
 	StatusPartition = 0
 	// CheckpointPartition holds the records that have a Key.
 	CheckpointPartition = 1
@@ -41,7 +41,11 @@ type Status struct {
 	Lag      int64     // in offsets, over all partitions
 	Stopped  int32     // the number of stopped partitions
 	Cause    string    // why the first of them has stopped
-	Problem  string    // a fault that may pass, such as an unreachable source
+	Problem  string    // a fault that may pass, such as an unreachable source; or the Omission in words
+
+	// Release 0.4.0 does not write the rest.
+	Omission Omission
+	Started  time.Time // of a mirror that keeps running; zero for a command that ends by itself
 }
 
 // Kind is the type of a record in CheckpointPartition.
@@ -91,7 +95,8 @@ type Stop struct {
 }
 
 // Position is the source's offset that was last copied for a group. It tells a position that the source has
-// deleted from one that only the destination has.
+// deleted from one that only the destination has. It rises before the commit and falls after it, so a higher
+// offset on the destination is a consumer's.
 type Position struct {
 	TopicID [16]byte
 	Offset  int64
@@ -107,6 +112,10 @@ type Promotion struct {
 	Groups   time.Time
 	Aborted  int32  // open transactions, counted in each partition
 	Ends     []Ends // by partition
+
+	// Release 0.4.0 does not write the rest.
+	SourceID [16]byte // of the source's topic
+	Diverged bool     // The source may have held other records at the copied offsets.
 }
 
 // Ends are a partition's log ends on both sides. Source is -1 if it is unknown.

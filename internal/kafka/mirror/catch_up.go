@@ -27,7 +27,7 @@ func (c *copier) catchUpOnce(ctx context.Context) error {
 		return err
 	}
 	err := c.retry(ctx, copyGroups, func() error { return c.syncGroups(ctx) })
-	return cmp.Or(c.report().Err(), err)
+	return cmp.Or(c.report().Err(), err, c.report().Verdict())
 }
 
 // catchUp waits until each partition has stopped, or has reached the end that the source has now.

@@ -113,15 +113,16 @@ func (c *copier) changedCheckpoints(partitions []*partition, all bool) (records 
 
 // writeStatuses writes those of all topics, or else only those that have important news.
 func (c *copier) writeStatuses(ctx context.Context, all bool) error {
-	var records []batch.Record
 	now := time.Now()
 	c.mu.Lock()
+	records := c.omissionRecords(all)
 	for _, t := range sortedValues(c.topics) {
 		if t.state != StateMirroring {
 			continue
 		}
 		current, saved := c.reportTopic(t).status(t.ID), c.journal.status(t.Mirror)
-		if all || saved.Time.IsZero() || saved.Stopped != current.Stopped ||
+		current.Started = c.followingSince
+		if all || saved.Time.IsZero() || saved.Stopped != current.Stopped || saved.Omission != current.Omission ||
 			saved.CaughtUp.IsZero() != current.CaughtUp.IsZero() || saved.Groups.IsZero() != current.Groups.IsZero() {
 			records = append(records, batch.Record{Key: []byte(t.Name), Value: current.Encode()})
 		}

@@ -30,7 +30,7 @@ func Run(ctx context.Context, config Config) (Report, error) {
 	defer s.close()
 	until := (*copier).catchUpOnce
 	if !config.Once {
-		s.patience = 0
+		s.patience, s.followingSince = 0, time.Now()
 		until = (*copier).followForEver
 	}
 	var report Report
@@ -61,6 +61,7 @@ type copier struct {
 	mu      sync.Mutex // never held during a request
 	topics  map[string]*topic
 	started bool // The topics have been compared once.
+	ended   bool // Only the last checkpoints remain to be written.
 	bytes   int64
 }
 
@@ -102,6 +103,7 @@ func (c *copier) run(ctx context.Context, during func() error) (err error) {
 	}
 	stop()
 	loops.Wait()
+	c.ended = true
 	if err != nil || ctx.Err() != nil {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), lastSaveTimeout)

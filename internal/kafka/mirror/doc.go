@@ -9,5 +9,7 @@
 //   - groups.go copies the groups' offsets.
 //   - checkpoints.go writes positions, stops and the heartbeat to the journal, which is a compacted topic.
 //
+// omissions.go finds what is selected and not being copied.
+//
 // All lasting state is on the destination, so a process can be killed at any time, and several can run.
 package mirror

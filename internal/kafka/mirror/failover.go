@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -11,6 +12,11 @@ import (
 	"github.com/kalda/kalda/internal/format/mirrorlog"
 	"github.com/kalda/kalda/internal/kafka/mirror/destination"
 )
+
+// renewalTimeout bounds the renewal of positions. A coordinator that is down must not hold up the producers.
+const renewalTimeout = 30 * time.Second
+
+var errNoStandby = errors.New("all selected topics are writable already, so they are no standby")
 
 // Failover makes the mirrored topics writable as they are, and reports what they may lack. It needs no
 // source, and leaves the groups where the mirror has put them. It can be repeated at any point.
@@ -26,6 +32,9 @@ func Failover(ctx context.Context, config Config) (Report, error) {
 	}
 	s.glanceAtSource(ctx, v)
 	topics := v.unreleased()
+	if len(topics) == 0 && s.DryRun {
+		return s.reportStandby(v), errNoStandby
+	}
 	if len(topics) == 0 {
 		return s.reportStandby(v), s.awaitWritable(ctx, v.topics)
 	}
@@ -36,8 +45,8 @@ func Failover(ctx context.Context, config Config) (Report, error) {
 		}
 	}
 	for _, t := range topics {
-		if t.err != nil {
-			s.noticef("%s: %v.", t.Name, t.err)
+		if _, why := s.selected(t).Omission(); why != "" {
+			s.noticef("%s: %s.", t.Name, why)
 		}
 		for _, p := range t.partitions {
 			if p.stop != nil {
@@ -48,23 +57,42 @@ func Failover(ctx context.Context, config Config) (Report, error) {
 	if err := s.prepareDestination(ctx); err != nil {
 		return Report{}, err
 	}
-	copies, err := s.seal(ctx, topics)
-	if err == nil {
-		err = s.release(ctx, topics, copies, true)
+	if s.DryRun {
+		return s.rehearse(ctx, v)
 	}
-	if err != nil {
+	if v.cluster != "" {
+		s.noticef("The source still answers. From now on its records are not copied, so keep clients away from it.")
+	}
+	if err := s.failOver(ctx, topics); err != nil {
 		return Report{}, fmt.Errorf("%w; run the command again to finish", err)
 	}
 	return s.reportStandby(v), nil
+}
+
+func (s *session) failOver(ctx context.Context, topics []*topic) error {
+	copies, err := s.seal(ctx, topics)
+	if err != nil {
+		return err
+	}
+	undecided := s.undecided(topics)
+	if err := s.raiseRetention(ctx, undecided); err != nil {
+		return err
+	}
+	brief, cancel := context.WithTimeout(ctx, renewalTimeout)
+	defer cancel()
+	err = s.retry(brief, copyGroups, func() error { return s.renewPositions(brief, undecided) })
+	if err != nil {
+		s.noticef("Start the consumers soon, because their positions may expire: %v.", err)
+	}
+	return s.release(ctx, topics, copies, true)
 }
 
 // sealedCopies describes partitions that no copier can change.
 type sealedCopies map[mirror.Partition]destination.Result
 
 // seal ends all copying into the topics.
-func (s *session) seal(ctx context.Context, topics []*topic) (sealedCopies, error) {
-	copies := sealedCopies{}
-	return copies, s.retry(ctx, switchTopics, func() error {
+func (s *session) seal(ctx context.Context, topics []*topic) (copies sealedCopies, err error) {
+	err = s.retry(ctx, switchTopics, func() error {
 		if err := s.writer.Seal(ctx, mirrorsOf(topics)); err != nil {
 			return err
 		}
@@ -76,15 +104,40 @@ func (s *session) seal(ctx context.Context, topics []*topic) (sealedCopies, erro
 		for _, t := range topics {
 			t.loadPartitions(s.journal, current[t.Name].Partitions)
 		}
-		partitions := partitionsOf(s.undecided(topics))
-		for i, found := range s.writer.Probe(ctx, targetsOf(partitions)) {
-			if found.Err != nil {
-				return fmt.Errorf("%s: %w", partitions[i].Partition, found.Err)
-			}
-			copies[partitions[i].Partition] = found
-		}
-		return nil
+		copies, err = s.probe(ctx, s.undecided(topics))
+		return err
 	})
+	return copies, err
+}
+
+// probe asks the leaders where the copies end.
+func (s *session) probe(ctx context.Context, topics []*topic) (sealedCopies, error) {
+	copies, partitions := sealedCopies{}, partitionsOf(topics)
+	for i, found := range s.writer.Probe(ctx, targetsOf(partitions)) {
+		p := partitions[i]
+		if found.Err != nil {
+			return nil, fmt.Errorf("%s: %w", p.Partition, found.Err)
+		}
+		copies[p.Partition], p.end = found, found.End
+		if p.stop.PassedBy(p.end) {
+			p.stop = nil
+		}
+	}
+	return copies, nil
+}
+
+// promotion returns the record of the decision to make the topic writable now.
+func (t *topic) promotion(copies sealedCopies, failover bool) mirrorlog.Promotion {
+	done := mirrorlog.Promotion{
+		TopicID: t.ID, Cluster: t.Setting.Source.Cluster, SourceID: t.Setting.Source.TopicID,
+		Time: time.Now(), Failover: failover, CaughtUp: caughtUp(t.partitions), Groups: t.groupsAt,
+	}
+	for _, p := range t.partitions {
+		done.Aborted += int32(copies[p.Partition].OpenTransactions)
+		done.Ends = append(done.Ends, mirrorlog.Ends{Copy: copies[p.Partition].End, Source: p.sourceEnd})
+		done.Diverged = done.Diverged || causeOf(p.stop).Diverges()
+	}
+	return done
 }
 
 // undecided returns the topics whose promotion is not in the journal.
@@ -101,14 +154,7 @@ func (s *session) undecided(topics []*topic) []*topic {
 func (s *session) release(ctx context.Context, topics []*topic, copies sealedCopies, failover bool) error {
 	var decisions, checkpoints, statuses []batch.Record
 	for _, t := range s.undecided(topics) {
-		done := mirrorlog.Promotion{
-			TopicID: t.ID, Cluster: t.Setting.Source.Cluster, Time: time.Now(), Failover: failover,
-			CaughtUp: caughtUp(t.partitions), Groups: t.groupsAt,
-		}
-		for _, p := range t.partitions {
-			done.Aborted += int32(copies[p.Partition].OpenTransactions)
-			done.Ends = append(done.Ends, mirrorlog.Ends{Copy: copies[p.Partition].End, Source: p.sourceEnd})
-		}
+		done := t.promotion(copies, failover)
 		key := mirror.Partition{Topic: t.Name}
 		decisions = append(decisions, journalRecord(mirrorlog.KindPromotion, key, done.Encode()))
 	}

@@ -23,8 +23,8 @@ const groupsPerRequest = 250
 // syncGroups copies the offsets that the source's groups have committed so far.
 func (c *copier) syncGroups(ctx context.Context) error {
 	groups, readAt, readErr := c.readGroupsBehindRecords(ctx)
-	copied, commitErr := c.commitGroups(ctx, mirrortag.Mirroring, groups)
-	if err := cmp.Or(commitErr, c.recordPositions(ctx, copied), readErr); err != nil {
+	commitErr := c.commitGroups(ctx, mirrortag.Mirroring, groups)
+	if err := cmp.Or(commitErr, readErr); err != nil {
 		return err
 	}
 	if !c.groupsNamed && len(groups) > 0 {
@@ -70,29 +70,36 @@ func (c *copier) relevantGroups(groups []mirror.Group) []mirror.Group {
 }
 
 // commitGroups commits the offsets that differ on the destination. One group's failure holds up no other.
-// It returns the groups that have not failed.
-func (c *copier) commitGroups(ctx context.Context, state mirrortag.State, groups []mirror.Group,
-) ([]mirror.Group, error) {
+//
+// The journal's position rises before a commit, and falls after it. So whenever the process dies, an offset
+// above that position is a consumer's.
+func (c *copier) commitGroups(ctx context.Context, state mirrortag.State, groups []mirror.Group) error {
 	if len(groups) == 0 {
-		return nil, nil
+		return nil
 	}
-	neverJoined, failure := c.neverJoinedGroups(ctx)
+	if err := c.journal.refresh(ctx); err != nil {
+		return err
+	}
+	var failure error
 	var changed []destination.Offset
 	skipped, failed := map[string]string{}, map[string]bool{}
 	for some := range slices.Chunk(groups, groupsPerRequest) {
-		current, err := c.copiedOffsets(ctx, some, neverJoined)
+		current, err := c.copiedOffsets(ctx, some)
 		failure = cmp.Or(failure, err)
 		c.mu.Lock()
 		for _, g := range some {
 			failed[g.Name] = current[g.Name] == nil
 			for _, o := range g.Offsets {
 				p := c.find(o.Partition)
+				if !p.takesOffsets() || failed[g.Name] {
+					continue
+				}
 				old, exists := current[g.Name][o.Partition]
+				recorded := c.journal.position(g.Name, p)
 				// An offset that was copied long ago could expire before its consumers start.
-				renew := state == mirrortag.Sealed && !old.Consumed
+				renew := state == mirrortag.Sealed && !old.IsConsumers(max(recorded, o.Offset))
 				switch {
-				case !p.takesOffsets() || failed[g.Name]:
-				case !exists || renew || o.Replaces(old):
+				case !exists || renew || o.Replaces(old, recorded):
 					offset := destination.Offset{Target: p.Target, Group: g.Name, Offset: o.Offset, Metadata: o.Metadata}
 					changed = append(changed, offset)
 				case old.Offset > o.Offset:
@@ -101,6 +108,9 @@ func (c *copier) commitGroups(ctx context.Context, state mirrortag.State, groups
 			}
 		}
 		c.mu.Unlock()
+	}
+	if err := c.recordPositions(ctx, groups, failed, rising); err != nil {
+		return err
 	}
 	for _, result := range c.writer.CommitOffsets(ctx, state, changed) {
 		failed[result.Group] = result.Err != nil
@@ -117,7 +127,7 @@ func (c *copier) commitGroups(ctx context.Context, state mirrortag.State, groups
 		}
 	}
 	c.skipped = skipped
-	return slices.DeleteFunc(slices.Clone(groups), func(g mirror.Group) bool { return failed[g.Name] }), failure
+	return cmp.Or(failure, c.recordPositions(ctx, groups, failed, falling))
 }
 
 // neverJoinedGroups lists the destination's groups that have had no member. The first member gives a group
@@ -144,7 +154,7 @@ func (c *copier) neverJoinedGroups(ctx context.Context) (names map[string]bool, 
 
 // copiedOffsets reads groups' offsets from the destination. The groups that fail are missing.
 func (c *copier) copiedOffsets(
-	ctx context.Context, groups []mirror.Group, neverJoined map[string]bool,
+	ctx context.Context, groups []mirror.Group,
 ) (all map[string]map[mirror.Partition]mirror.CopiedOffset, failure error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -178,7 +188,7 @@ func (c *copier) copiedOffsets(
 				name := mirror.Partition{Topic: cmp.Or(t.Topic, names[t.TopicID]), Index: p.Partition}
 				all[g.Group][name] = mirror.CopiedOffset{
 					Offset: p.Offset, Metadata: nullable.ValueOr(p.Metadata, ""),
-					Consumed: p.LeaderEpoch >= 0 || !neverJoined[g.Group],
+					HasEpoch: p.LeaderEpoch >= 0,
 				}
 			}
 		}

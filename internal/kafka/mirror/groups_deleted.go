@@ -37,15 +37,27 @@ func (all positions) groups() []mirror.Group {
 	return sortedValues(byName)
 }
 
-// recordPositions enters copied positions in the journal.
-func (c *copier) recordPositions(ctx context.Context, copied []mirror.Group) error {
+// direction is how a position changes, as cmp.Compare says it.
+type direction int
+
+const (
+	rising  direction = 1
+	falling direction = -1
+)
+
+// recordPositions enters the positions that move in one direction in the journal, except for failed groups.
+func (c *copier) recordPositions(
+	ctx context.Context, groups []mirror.Group, failed map[string]bool, moving direction,
+) error {
 	var records []batch.Record
 	c.mu.Lock()
-	recorded := c.journal.positionsIn(sortedValues(c.topics))
-	for _, g := range copied {
+	for _, g := range groups {
 		for _, o := range g.Offsets {
 			name, p := groupPartition{g.Name, o.Partition}, c.find(o.Partition)
-			if old, known := recorded[name]; p.takesOffsets() && (!known || old != o.Offset) {
+			if failed[g.Name] || !p.takesOffsets() {
+				continue
+			}
+			if direction(cmp.Compare(o.Offset, c.journal.position(g.Name, p))) == moving {
 				value := mirrorlog.Position{TopicID: p.topic.ID, Offset: o.Offset}
 				records = append(records, positionRecord(name, value.Encode()))
 			}
@@ -126,7 +138,7 @@ func (c *copier) spareDeletedTopics(ctx context.Context, deleted positions) erro
 func (c *copier) removePositions(
 	ctx context.Context, state mirrortag.State, groups []mirror.Group, neverJoined map[string]bool,
 ) error {
-	current, failure := c.copiedOffsets(ctx, groups, neverJoined)
+	current, failure := c.copiedOffsets(ctx, groups)
 	var removals []destination.Offset
 	var records []batch.Record
 	c.mu.Lock()
@@ -134,7 +146,7 @@ func (c *copier) removePositions(
 		for _, o := range g.Offsets {
 			records = append(records, positionRecord(groupPartition{g.Name, o.Partition}, nil))
 			old, exists := current[g.Name][o.Partition]
-			unchanged := exists && !old.Consumed && old.Offset == o.Offset
+			unchanged := exists && neverJoined[g.Name] && !old.HasEpoch && old.Offset == o.Offset
 			if p := c.find(o.Partition); unchanged && p.takesOffsets() {
 				removals = append(removals, destination.Offset{Target: p.Target, Group: g.Name, Offset: mirror.NoOffset})
 			}

@@ -185,3 +185,37 @@ func TestGroups_KeepsAPositionThatWasCommittedOnTheDestination(t *testing.T) {
 		expect(p, "position", p.to.committed("g", "t").At, 3)
 	})
 }
+
+// Flink assigns its partitions itself, and commits no leader epoch.
+func TestGroups_ConsumerWithoutMembershipIsNotMovedBack(t *testing.T) {
+	for _, end := range []command{mirror.Promote, mirror.Failover} {
+		withPair(t, func(p *pair) {
+			p.from.commit("flink", "t", 1, -1)
+			p.from.commit("rewound", "t", 3, -1)
+			p.succeeds(once)
+			p.to.commit("flink", "t", 3, -1)
+			p.from.commit("rewound", "t", 1, -1)
+			for _, run := range []command{once, end} {
+				p.succeeds(run)
+				expect(p, "the early consumer", p.to.committed("flink", "t").At, 3)
+				expect(p, "the rewound group", p.to.committed("rewound", "t").At, 1)
+			}
+		})
+	}
+}
+
+// The partition stops after this process has confirmed it, so only the stop keeps the offset out.
+func TestGroups_StoppedPartitionTakesNoPositions(t *testing.T) {
+	withPair(t, func(p *pair) {
+		p.from.commit("g", "t", 1, 0)
+		p.start()
+		p.awaitNotice("Copied the positions")
+		p.from.deleteTopic("t")
+		p.from.CreateTopic("t", 2, 1)
+		p.from.Produce("t", 0, "x", "y", "z")
+		p.awaitNotice("Stopped t-0")
+		p.from.commit("g", "t", 3, 0)
+		time.Sleep(30 * time.Second)
+		expect(p, "position", p.to.committed("g", "t").At, 1)
+	})
+}

@@ -3,6 +3,7 @@ package mirror
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -27,6 +28,7 @@ type journal struct {
 
 	mu          sync.Mutex
 	statuses    map[string]mirrorlog.Status
+	omitted     map[mirrorlog.OmissionKey]mirrorlog.Status
 	promotions  map[string]mirrorlog.Promotion
 	checkpoints map[mirror.Partition]mirrorlog.Checkpoint
 	stops       map[mirror.Partition]mirrorlog.Stop
@@ -38,6 +40,7 @@ func newJournal(client *kgo.Client) *journal {
 		client:      client,
 		reading:     make(chan struct{}, 1),
 		statuses:    map[string]mirrorlog.Status{},
+		omitted:     map[mirrorlog.OmissionKey]mirrorlog.Status{},
 		promotions:  map[string]mirrorlog.Promotion{},
 		checkpoints: map[mirror.Partition]mirrorlog.Checkpoint{},
 		stops:       map[mirror.Partition]mirrorlog.Stop{},
@@ -50,8 +53,12 @@ func newJournal(client *kgo.Client) *journal {
 func (j *journal) apply(partition int32, r *batch.Record) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if partition == mirrorlog.StatusPartition {
-		_ = store(j.statuses, string(r.Key), r.Value, mirrorlog.DecodeStatus) // No decision depends on it.
+	if partition == mirrorlog.StatusPartition { // No decision depends on these records.
+		if key, ok := mirrorlog.DecodeOmissionKey(r.Key); ok {
+			_ = store(j.omitted, key, r.Value, mirrorlog.DecodeStatus)
+		} else {
+			_ = store(j.statuses, string(r.Key), r.Value, mirrorlog.DecodeStatus)
+		}
 		return nil
 	}
 	key, err := mirrorlog.DecodeKey(r.Key)
@@ -93,6 +100,12 @@ func (j *journal) status(t destination.Mirror) mirrorlog.Status {
 	return mirrorlog.Status{}
 }
 
+func (j *journal) omissions() map[mirrorlog.OmissionKey]mirrorlog.Status {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return maps.Clone(j.omitted)
+}
+
 func (j *journal) promotion(t destination.Mirror) (mirrorlog.Promotion, bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -117,6 +130,16 @@ func (j *journal) stop(p *partition) *mirror.Stop {
 		return &mirror.Stop{Cause: mirror.Cause(s.Cause), Message: s.Message, CopyEnd: s.CopyEnd}
 	}
 	return nil
+}
+
+// position returns what has been copied for a group, or mirror.NoOffset.
+func (j *journal) position(group string, p *partition) int64 {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if position := j.positions[groupPartition{group, p.Partition}]; position.TopicID == p.topic.ID {
+		return position.Offset
+	}
+	return mirror.NoOffset
 }
 
 // positionsIn returns the positions that have been copied for the topics.

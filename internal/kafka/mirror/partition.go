@@ -21,6 +21,9 @@ type topic struct {
 	err       error           // why the destination does not follow the source's settings or partitions
 	groupsAt  time.Time       // when the groups were last copied
 	lastRun   time.Time       // the last heartbeat before this process took the topic up
+
+	wanted   int32            // the source's partitions, once the copy should have had them
+	original *mirror.Original // of a promoted topic, while the source shows it
 }
 
 // partition is stopped if it has a stop, copying if it is assigned, and else waiting to be resumed.

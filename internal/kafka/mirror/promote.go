@@ -174,7 +174,7 @@ func (c *copier) commitFinalOffsets(ctx context.Context, ends sourceEnds, copies
 		}
 	}
 	err = c.retry(ctx, copyGroups, func() error {
-		if _, err := c.commitGroups(ctx, mirrortag.Sealed, groups); err != nil {
+		if err := c.commitGroups(ctx, mirrortag.Sealed, groups); err != nil {
 			return err
 		}
 		listed, err := source.GroupsSoFar(ctx, c.from, c.Groups)

@@ -44,7 +44,7 @@ func TestPromote_IsRespectedByMirrors(t *testing.T) {
 		p.succeeds(mirror.Promote)
 		p.from.Produce("empty", 0, "straggler")
 		p.from.Produce("t", 0, "d")
-		p.succeeds(once)
+		p.fails(once, "after the promotion")
 		time.Sleep(10 * time.Second)
 		p.to.Produce("empty", 0, "mine")
 		expect(p, "records", p.to.values("empty"), "mine")

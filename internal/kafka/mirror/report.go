@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
 	"github.com/kalda/kalda/internal/format/mirrortag"
@@ -31,6 +32,8 @@ type Report struct {
 	Bytes int64 `json:"copiedBytes"`
 	// SourceError says why the source's ends are only the last that a mirror has seen.
 	SourceError string `json:"sourceError,omitempty"`
+	// DryRun means that the topics show what a failover would lose.
+	DryRun bool `json:"dryRun,omitempty"`
 }
 
 // TopicReport describes a topic. For a promoted one, it shows the copy at the time of the promotion.
@@ -44,8 +47,12 @@ type TopicReport struct {
 	CaughtUp  time.Time `json:"caughtUp,omitzero"`
 	Groups    time.Time `json:"groupsCopied,omitzero"`
 	Heartbeat time.Time `json:"heartbeat,omitzero"` // when a mirror last ran
-	Refusal   string    `json:"refusal,omitempty"`  // why it is StateRefused
+	Refusal   string    `json:"refusal,omitempty"`  // why the destination does not take it
 	Problem   string    `json:"problem,omitempty"`  // a fault that may pass
+
+	// NotCopied says why the topic, or a part of it, is not being copied. Omission classifies some reasons.
+	NotCopied string             `json:"notCopied,omitempty"`
+	Omission  mirrorlog.Omission `json:"omission,omitempty"`
 
 	Promoted time.Time `json:"promoted,omitzero"`
 	Failover bool      `json:"failover,omitempty"`
@@ -73,12 +80,13 @@ func (t TopicReport) Stopped() (stopped []PartitionReport) {
 	return stopped
 }
 
-// Err returns an ErrStopped that names what is stopped, refused or sealed, or else nil.
+// Err returns an ErrStopped that names what is stopped, refused or sealed, or else nil. Those hold up a
+// promotion.
 func (r Report) Err() error {
 	var names []string
 	var cause string
 	for _, t := range r.Topics {
-		if t.State == StateRefused || t.State == StateSealed {
+		if t.State == StateRefused || t.Omission == mirrorlog.Refused || t.State == StateSealed {
 			names = append(names, t.Name)
 			cause = cmp.Or(cause, t.Refusal, "its promotion is unfinished")
 		}
@@ -92,6 +100,38 @@ func (r Report) Err() error {
 	}
 	names[0] += " (" + cause + ")"
 	return fmt.Errorf("%w: %s", ErrStopped, abbreviate(names))
+}
+
+// Verdict returns an error that names whatever is selected and not being copied, or else nil.
+func (r Report) Verdict() error {
+	if err := r.Err(); err != nil {
+		return err
+	}
+	var names []string
+	var cause string
+	for _, t := range r.Topics {
+		if t.NotCopied != "" {
+			names = append(names, t.Name)
+			cause = cmp.Or(cause, t.NotCopied)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	names[0] += " (" + cause + ")"
+	return fmt.Errorf("not copied: %s", abbreviate(names))
+}
+
+// judged sets NotCopied by the rules of the doctor. started is that of the mirror behind the heartbeat.
+func (t TopicReport) judged(started time.Time) TopicReport {
+	status := t.status([16]byte{})
+	status.Started = started
+	m := health.Mirror{Status: &status, Age: time.Since(t.Heartbeat)}
+	if t.State == StateSealed {
+		m.Setting.State = mirrortag.Sealed
+	}
+	t.NotCopied = m.NotCopied()
+	return t
 }
 
 func stateOf(m destination.Mirror) string {
@@ -112,36 +152,36 @@ func (c *copier) report() Report {
 }
 
 func (c *copier) reportTopic(t *topic) TopicReport {
-	r := t.report(c.journal)
+	r := t.report(c.selected(t))
 	if t.state == StateMirroring {
 		r.Heartbeat = time.Now()
+	}
+	if t.state == StateMirroring && r.Omission == "" {
 		r.Problem = cmp.Or(c.problems.describe(followTopics), r.Problem, c.problems.describe(copyGroups))
 	}
-	return r
+	return r.judged(cmp.Or(c.followingSince, r.Heartbeat)) // Another command returns its own errors.
 }
 
-func (t *topic) report(j *journal) TopicReport {
+func (t *topic) report(facts mirror.Selected) TopicReport {
 	r := TopicReport{Name: t.Name, State: t.state, Groups: t.groupsAt}
-	if done, ok := j.promotion(t.Mirror); ok {
+	r.Omission, r.Problem = facts.Omission()
+	if r.Omission == mirrorlog.Refused {
+		r.Refusal, r.Problem = r.Problem, ""
+	}
+	if done := facts.Promotion; done != nil {
 		r.Promoted, r.Failover, r.Aborted = done.Time, done.Failover, done.Aborted
 		r.CaughtUp, r.Groups = done.CaughtUp, done.Groups
-		for i, ends := range done.Ends {
-			if i < len(t.partitions) {
-				ends.Source = max(ends.Source, t.partitions[i].sourceEnd)
-			}
+		for i, ends := range facts.PromotedEnds() {
 			entry := PartitionReport{Partition: int32(i), End: ends.Copy, SourceEnd: ends.Source}
 			r.Partitions = append(r.Partitions, entry)
 			r.Lag += max(ends.Source-ends.Copy, 0)
 		}
-		if r.Lag > 0 && !r.Failover {
-			r.Problem = "the source got records after the promotion, which are not copied; move their producer"
-		}
 		return r
 	}
-	if t.refusal != nil {
-		r.Refusal = t.refusal.Message
-	}
-	if err := t.problem(); err != nil {
+	switch err := t.problem(); {
+	case r.Omission == mirrorlog.Missing && err != nil:
+		r.Problem += ": " + err.Error()
+	case err != nil:
 		r.Problem = err.Error()
 	}
 	var running []*partition
@@ -179,7 +219,7 @@ func (t TopicReport) status(id [16]byte) mirrorlog.Status {
 	stopped := t.Stopped()
 	s := mirrorlog.Status{
 		TopicID: id, Time: t.Heartbeat, CaughtUp: t.CaughtUp, Groups: t.Groups,
-		Lag: t.Lag, Stopped: int32(len(stopped)), Problem: t.Problem,
+		Lag: t.Lag, Stopped: int32(len(stopped)), Problem: cmp.Or(t.Refusal, t.Problem), Omission: t.Omission,
 	}
 	if len(stopped) > 0 {
 		s.Cause = fmt.Sprintf("partition %d: %s", stopped[0].Partition, stopped[0].Stopped)

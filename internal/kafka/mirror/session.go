@@ -37,12 +37,19 @@ type Config struct {
 	Source, Destination []kgo.Opt
 	// Topics and Groups select by name. nil selects all.
 	Topics, Groups func(name string) bool
+	// Expected selects the topics whose copy Status misses even if no running mirror selects them. nil selects
+	// none, since the source may have topics that nobody wants copied.
+	Expected func(topic string) bool
 	// AcceptGap selects the topics that go on after a gap which an earlier run has reported. nil selects none.
 	AcceptGap func(topic string) bool
 	// Once ends Run when it has copied what the source had at its start.
 	Once bool
 	// IgnoreActiveGroups lets Promote go on although groups have members on the source.
 	IgnoreActiveGroups bool
+	// DryRun lets Failover make its checks and its report, but change nothing.
+	DryRun bool
+	// KeepRetention lets a copy's old records expire right after Failover.
+	KeepRetention bool
 	// Rate is the limit in bytes per second, or 0.
 	Rate int64
 	// ReplicationFactor is that of new topics. With 0, mirror.ReplicasOfCopy chooses.
@@ -68,6 +75,8 @@ type session struct {
 	problems *problems
 	// patience is how long an error is retried, or 0 for ever.
 	patience time.Duration
+	// followingSince is the start of a mirror that keeps running, and zero for the other commands.
+	followingSince time.Time
 }
 
 func openSession(config Config) (s *session, err error) {

@@ -6,8 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/mirrorlog"
 	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/kafka/mirror/destination"
 	"github.com/kalda/kalda/internal/kafka/mirror/source"
@@ -22,7 +25,22 @@ func Status(ctx context.Context, config Config) (Report, error) {
 		return Report{}, err
 	}
 	defer s.close()
+	r, err := s.status(ctx)
+	// A running mirror needs a moment to notice a new topic or partition.
+	isMissing := func(t TopicReport) bool { return t.Omission == mirrorlog.Missing }
+	isRunning := func(t TopicReport) bool { return time.Since(t.Heartbeat) < mirrorlog.MaxHeartbeatInterval }
+	if slices.ContainsFunc(r.Topics, isMissing) && slices.ContainsFunc(r.Topics, isRunning) {
+		clock.Sleep(ctx.Done(), 2*s.Interval)
+		r, err = s.status(ctx)
+	}
+	return r, err
+}
+
+func (s *session) status(ctx context.Context) (Report, error) {
 	v, err := s.loadStandby(ctx)
+	if errors.Is(err, errNoMirrors) { // A running mirror may have said why.
+		return s.reportStandby(v), err
+	}
 	if err != nil {
 		return Report{}, err
 	}
@@ -45,6 +63,7 @@ type standby struct {
 	all       map[string]destination.Mirror
 	topics    []*topic // those that are mirrors, or have been
 	uncopied  []*topic // the source's other topics
+	cluster   string   // the source's id, if it has answered
 	sourceErr error
 }
 
@@ -64,7 +83,6 @@ func (s *session) loadStandby(ctx context.Context) (*standby, error) {
 		switch state := m.Setting.State; {
 		case state == mirrortag.None && promoted:
 			t.state, t.Setting.Source.Cluster = StatePromoted, done.Cluster
-			t.loadPartitions(s.journal, int32(len(done.Ends)))
 		case (state == mirrortag.Mirroring || state == mirrortag.Sealed) && !m.Setting.Source.Restore:
 			for _, p := range t.loadPartitions(s.journal, m.Partitions) {
 				if p.stop == nil { // An idle partition's checkpoint can be older than the status.
@@ -77,7 +95,7 @@ func (s *session) loadStandby(ctx context.Context) (*standby, error) {
 		v.topics = append(v.topics, t)
 	}
 	if len(v.topics) == 0 {
-		return nil, errNoMirrors
+		return v, errNoMirrors
 	}
 	return v, nil
 }
@@ -105,9 +123,9 @@ func (s *session) glanceAtSource(ctx context.Context, v *standby) {
 		v.sourceErr = errors.New("no source was given")
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, OptionalSourceTimeout)
+	brief, cancel := context.WithTimeout(ctx, OptionalSourceTimeout)
 	defer cancel()
-	cluster, originals, err := s.sourceTopics(ctx)
+	cluster, originals, err := s.sourceTopics(brief)
 	if err == nil {
 		err = v.narrowTo(cluster)
 	}
@@ -115,8 +133,11 @@ func (s *session) glanceAtSource(ctx context.Context, v *standby) {
 		v.sourceErr = err
 		return
 	}
+	v.cluster = cluster
+	promoted := s.readOriginals(ctx, &survey{cluster: cluster, originals: originals, copies: v.all})
 	var unchanged []*topic
 	for _, t := range v.topics {
+		t.original = promoted[t.Name]
 		original := originals[t.Name]
 		delete(originals, t.Name)
 		if original == nil {
@@ -130,19 +151,20 @@ func (s *session) glanceAtSource(ctx context.Context, v *standby) {
 		if stop == nil {
 			unchanged = append(unchanged, t)
 		}
-		if original.Partitions > t.Partitions {
-			t.err = fmt.Errorf("the source has %d partitions, and the copy only %d", original.Partitions, t.Partitions)
-		}
+		t.wanted = original.Partitions
 	}
-	for name := range originals {
+	for name, original := range originals {
 		t := &topic{Mirror: destination.Mirror{Name: name}, state: StateWaiting}
+		if s.Expected != nil && s.Expected(name) {
+			t.wanted = original.Partitions
+		}
 		if _, exists := v.all[name]; exists {
 			t.state = StateRefused
 			t.refusal = mirror.Stopf(mirror.CauseRefused, "the destination's topic is no copy of this source")
 		}
 		v.uncopied = append(v.uncopied, t)
 	}
-	ends, err := source.Offsets(ctx, s.from, namesOf(unchanged))
+	ends, err := source.Offsets(brief, s.from, namesOf(unchanged))
 	v.sourceErr = err
 	for _, p := range partitionsOf(unchanged) {
 		end, ok := ends[p.Partition]
@@ -150,7 +172,7 @@ func (s *session) glanceAtSource(ctx context.Context, v *standby) {
 			p.sourceEnd = end.HighWatermark
 		}
 		if ok && p.stop == nil && p.sourceEnd < p.position.Offset {
-			p.err = fmt.Errorf("the source ends at offset %d, before the copy, so it seems truncated", p.sourceEnd)
+			p.err = fmt.Errorf("the source ends at offset %d, before the copy, so %w", p.sourceEnd, errTruncated)
 		}
 	}
 }
@@ -159,13 +181,19 @@ func (s *session) reportStandby(v *standby) (r Report) {
 	if v.sourceErr != nil {
 		r.SourceError = v.sourceErr.Error()
 	}
+	entries := map[string]TopicReport{}
 	for _, t := range slices.Concat(v.topics, v.uncopied) {
-		entry := t.report(s.journal)
-		if status := s.journal.status(t.Mirror); t.state == StateMirroring {
-			entry.Heartbeat, entry.Problem = status.Time, cmp.Or(entry.Problem, status.Problem)
+		entry := t.report(s.selected(t))
+		var status mirrorlog.Status
+		if t.state == StateMirroring {
+			status = s.journal.status(t.Mirror)
 		}
-		r.Topics = append(r.Topics, entry)
+		entry.Heartbeat = status.Time
+		entry.Omission = cmp.Or(entry.Omission, status.Omission)
+		entry.Problem = cmp.Or(entry.Problem, status.Problem)
+		entries[t.Name] = entry.judged(status.Started)
 	}
-	slices.SortFunc(r.Topics, func(a, b TopicReport) int { return cmp.Compare(a.Name, b.Name) })
+	s.addPublishedOmissions(v, entries)
+	r.Topics = sortedValues(entries)
 	return r
 }

@@ -40,6 +40,7 @@ func (c *copier) compareTopics(ctx context.Context) (err error) {
 		return fmt.Errorf("the destination: %w", err)
 	}
 	if s.cluster, s.originals, err = c.sourceTopics(ctx); err != nil {
+		c.setOriginals(nil)
 		return fmt.Errorf("the source: %w", err)
 	}
 	s.settings, s.settingsErr = source.Settings(ctx, c.from, slices.Sorted(maps.Keys(s.originals)))
@@ -57,6 +58,7 @@ func (c *copier) compareTopics(ctx context.Context) (err error) {
 	}
 	c.mu.Unlock()
 
+	c.setOriginals(c.readOriginals(ctx, &s))
 	results := c.writer.Ensure(ctx, requests)
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -126,10 +128,10 @@ func (c *copier) planTopic(s *survey, name string) (request destination.Topic, n
 
 func (c *copier) requestFor(s *survey, t *topic, of mirrortag.Source, exists bool) (destination.Topic, bool) {
 	settings, ok := s.settings[t.Name]
-	if !ok {
-		t.err = cmp.Or(s.settingsErr, errAbsent)
-	}
 	original := s.originals[t.Name]
+	if !ok {
+		t.err, t.wanted = cmp.Or(s.settingsErr, errAbsent), original.Partitions
+	}
 	return destination.Topic{
 		Name: t.Name, Source: of, Partitions: original.Partitions, MustExist: exists,
 		ReplicationFactor: mirror.ReplicasOfCopy(c.ReplicationFactor, original.ReplicationFactor),
@@ -154,6 +156,9 @@ func (c *copier) applyEnsured(s *survey, requests []destination.Topic, results [
 			t = c.track(found, stateOf(found))
 		}
 		t.err = result.Err
+		if result.Err != nil {
+			t.wanted = request.Partitions
+		}
 		if result.Err != nil && !isCopy {
 			continue
 		}

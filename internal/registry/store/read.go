@@ -11,6 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/core/subjects"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/schemalog"
 )
 
@@ -74,7 +75,7 @@ func (s *Store) catchUp(ctx context.Context) error {
 
 // publish makes the reader's position the current state, unless that would forget a deleted topic's schemas.
 func (s *Store) publish() error {
-	if old := s.Current(); old != nil && old != s.position {
+	if old := s.Current(); old != nil && old != s.position && !s.replacedByMirror(old) {
 		if old.topicID != s.position.topicID && !s.position.HasSchemasOf(old.State) {
 			return errDeleted
 		}
@@ -84,6 +85,14 @@ func (s *Store) publish() error {
 	}
 	s.current.Store(s.position)
 	return nil
+}
+
+// replacedByMirror reports whether this cluster has become a standby since an earlier state. Its records now
+// carry the source's ids, so an id that only the deleted topic knew must not keep its old meaning.
+func (s *Store) replacedByMirror(old *Snapshot) bool {
+	setting := mirrortag.Parse(s.cfg.Image().Config(meta.ConfigTopic, schemalog.Topic)[mirrortag.Key])
+	isMirror := setting.State == mirrortag.Mirroring && !setting.Source.Restore
+	return isMirror && old.topicID != s.position.topicID
 }
 
 func (s *Store) listOffset(ctx context.Context, id meta.NodeID, epoch int32, timestamp int64) (int64, error) {

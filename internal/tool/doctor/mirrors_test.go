@@ -66,6 +66,23 @@ func TestHealth_Mirror(t *testing.T) {
 
 		_, err = mirror.Failover(t.Context(), mirror.Config{Destination: cfg.Destination})
 		must(err)
+		afterAMinute("ERROR +mirror-stopped: .*topic orders runs, but copies nothing: .*before the failover")
+		source.Node(1).Kill()
 		afterAMinute("")
+	})
+}
+
+func TestHealth_MirrorRefusesItsOnlyTopic(t *testing.T) {
+	clustertest.Run(t, clustertest.Config{Combined: 1, Brokers: 1}, func(t *testing.T, c *clustertest.Cluster) {
+		source := clustertest.New(t, clustertest.Config{Combined: 1, ClusterID: "c291cmNlLWNsdXN0ZXItMQ"})
+		source.CreateTopic("orders", 1, 1)
+		c.CreateTopic("orders", 1, 2)
+		c.Produce("orders", 0, "its own")
+		stop := startMirror(t, mirror.Config{Source: source.ClientOptions(), Destination: c.ClientOptions()})
+		time.Sleep(2 * time.Minute)
+		wantOnly(t, c, 1, "ERROR +mirror-stopped: .*topic orders runs, but copies nothing")
+		stop()
+		time.Sleep(time.Minute)
+		wantOnly(t, c, 1, "")
 	})
 }

@@ -29,9 +29,9 @@ const about = `Copies topics and their groups' positions from another Kafka clus
 A copy refuses other writes until it is promoted. If a command is interrupted, run it again.
 Usage: kalda mirror [status|promote|failover] --source ADDRESS --bootstrap-server ADDRESS --topics REGEX
 
-   status     shows how far behind each topic is, and what has stopped
+   status     shows how far behind each topic is, and fails if something is not being copied
    promote    copies the rest and makes the topics writable; stop the source's clients first
-   failover   makes them writable without the source, and says what may be lost
+   failover   makes them writable without the source, and says what may be lost; rehearse it with --dry-run
 `
 
 func newSpec() *opt.Spec {
@@ -50,6 +50,8 @@ func newSpec() *opt.Spec {
 		opt.Value("metrics-address", "host:port", "Serve Prometheus metrics at /metrics on this address while copying."),
 		opt.Value("accept-gap", "regex", "Topics that go on after a gap that an earlier run has reported. What the source has deleted stays missing."),
 		{Name: "ignore-active-groups", Help: "Promote although groups have members on the source. They may read records twice."},
+		{Name: "dry-run", Help: "With failover: make its checks and say what would be lost, but keep the standby."},
+		{Name: "keep-retention", Help: "With failover: let the old records of a stopped or outdated copy expire at once."},
 		opt.Value("timeout", "seconds", fmt.Sprintf("How long --once and the sub-commands go on without progress (default: at most %.0f).",
 			mirror.DefaultTimeout.Seconds())),
 		{Name: "json", Help: "Print the result as JSON."},
@@ -88,6 +90,9 @@ func Mirror(env *cli.Env, args []string) int {
 	if _, known := actions[name]; !known {
 		return env.PrintUsageError(spec, fmt.Sprintf("Unexpected argument %q.", name))
 	}
+	if o.Has("dry-run") && name != "failover" {
+		return env.PrintUsageError(spec, "Only failover takes --dry-run.")
+	}
 	config, err := parseConfig(o)
 	if err := cmp.Or(err, o.Require(actions[name].required...)); err != nil {
 		return env.PrintUsageError(spec, err.Error())
@@ -122,6 +127,7 @@ func parseConfig(o *opt.Options) (config mirror.Config, err error) {
 	config = mirror.Config{
 		Topics: filter("topics"), Groups: filter("groups"), AcceptGap: matcher("accept-gap", false),
 		Once: o.Has("once"), IgnoreActiveGroups: o.Has("ignore-active-groups"),
+		DryRun: o.Has("dry-run"), KeepRetention: o.Has("keep-retention"), Expected: matcher("topics", false),
 		Rate:              number("throttle", 0, 1e12),
 		ReplicationFactor: int16(number("replication-factor", 1, math.MaxInt16)),
 		Timeout:           time.Duration(number("timeout", 1, 1e6)) * time.Second,
@@ -179,8 +185,8 @@ func run(env *cli.Env, o *opt.Options, name string, config mirror.Config) (err e
 	if err != nil && ctx.Err() != nil {
 		return errors.New("interrupted; run the command again to finish")
 	}
-	if name == "status" {
-		return cmp.Or(err, report.Err())
+	if name == "status" || name == "promote" {
+		return cmp.Or(err, report.Verdict())
 	}
 	return err
 }

@@ -26,6 +26,7 @@ func TestMistakesAreNamed(t *testing.T) {
 	for args, want := range map[string]string{
 		"--topics t --bootstrap-server x":      "source",
 		"failover --bootstrap-server x":        "topics",
+		"promote --dry-run":                    "Only failover",
 		"promot --topics t":                    `Unexpected argument "promot"`,
 		"status --topics *":                    "--topics must be a regular expression",
 		"status --topics a --topics b":         "topics",

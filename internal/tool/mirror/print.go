@@ -55,6 +55,12 @@ func printReport(w io.Writer, r mirror.Report, now time.Time) {
 				advice = append(advice, line)
 			}
 		}
+		if r.DryRun && t.State == mirror.StateMirroring {
+			printLosses(w, t, now)
+		}
+	}
+	if r.DryRun {
+		advice = append(advice, "This was a dry run. The topics are unchanged.")
 	}
 	for _, line := range advice {
 		fmt.Fprintln(w, line)
@@ -79,12 +85,15 @@ func printFindings(w io.Writer, t mirror.TopicReport, now time.Time) (advice []s
 		}
 		advice = append(advice, "To copy a stopped topic afresh, delete it on the destination. To use it as it is, run `kalda mirror failover` for it.")
 	}
+	if t.Refusal != "" {
+		fmt.Fprintf(w, "%s is not copied: %s.\n", t.Name, t.Refusal)
+		return append(advice, "--exclude-topics leaves a topic out.")
+	}
 	switch t.State {
 	case mirror.StateWaiting:
-		fmt.Fprintf(w, "%s has no copy on the destination.\n", t.Name)
-	case mirror.StateRefused:
-		fmt.Fprintf(w, "%s is not copied: %s.\n", t.Name, t.Refusal)
-		advice = append(advice, "--exclude-topics leaves a topic out.")
+		if t.Problem == "" {
+			fmt.Fprintf(w, "%s has no copy on the destination.\n", t.Name)
+		}
 	case mirror.StateSealed:
 		advice = append(advice, "A sealed topic takes no records at all. Run `kalda mirror promote` or `failover` again to finish.")
 	case mirror.StateMirroring:
@@ -93,17 +102,31 @@ func printFindings(w io.Writer, t mirror.TopicReport, now time.Time) (advice []s
 		}
 	case mirror.StatePromoted:
 		if t.Failover {
-			printLosses(w, t)
+			printLosses(w, t, t.Promoted)
 			advice = append(advice, "After a failover, a transaction may have survived in only some of its partitions.")
+		}
+		if t.Omission == mirrorlog.Stranded && !t.Failover {
+			printStranded(w, t)
+		}
+		if t.Omission == mirrorlog.Stranded || t.Omission == mirrorlog.FailedOver {
+			advice = append(advice, "Both clusters take writes. Choose one, save what only the other has, and delete the topic there.")
 		}
 		advice = append(advice, "The promoted topics take writes. Restart their clients with the destination's address.")
 	}
 	return advice
 }
 
-func printLosses(w io.Writer, t mirror.TopicReport) {
+func printStranded(w io.Writer, t mirror.TopicReport) {
+	for _, p := range t.Partitions {
+		if p.SourceEnd > p.End {
+			fmt.Fprintf(w, "  %s-%d: only the source has offsets %d to %d.\n", t.Name, p.Partition, p.End, p.SourceEnd-1)
+		}
+	}
+}
+
+func printLosses(w io.Writer, t mirror.TopicReport, failover time.Time) {
 	moment := func(at time.Time) string {
-		before := max(t.Promoted.Sub(at), 0).Round(time.Second)
+		before := max(failover.Sub(at), 0).Round(time.Second)
 		return fmt.Sprintf("%s, %s before the failover", at.UTC().Format(time.RFC3339), before)
 	}
 	fmt.Fprintf(w, "What may be lost of %s:\n", t.Name)

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kalda/kalda/internal/format/mirrorlog"
 	"github.com/kalda/kalda/internal/kafka/mirror"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/tool/cli"
@@ -48,7 +49,7 @@ func (d *display) update(r mirror.Report) {
 	var atLeast string
 	for _, t := range r.Topics {
 		stopped += countStopped(t)
-		retrying = retrying || t.Problem != ""
+		retrying = retrying || t.Problem != "" && t.State != mirror.StatePromoted
 		if t.State == mirror.StateMirroring {
 			partitions += len(t.Partitions)
 			lag += t.Lag
@@ -68,9 +69,11 @@ func (d *display) update(r mirror.Report) {
 		cli.FormatBytes(r.Bytes), cli.FormatBytes(int64(rate))))
 }
 
-// countStopped counts a topic that is refused or sealed as one partition.
+// countStopped counts a topic that is refused, sealed, or promoted while its source is in use as one
+// partition.
 func countStopped(t mirror.TopicReport) int {
-	if t.State == mirror.StateRefused || t.State == mirror.StateSealed {
+	sourceInUse := t.Omission == mirrorlog.Stranded || t.Omission == mirrorlog.FailedOver
+	if t.Refusal != "" || t.State == mirror.StateSealed || sourceInUse {
 		return 1
 	}
 	return len(t.Stopped())
@@ -98,7 +101,7 @@ func (d *display) collect(emit func(obs.Sample)) {
 	r := d.latest.Load()
 	emit(obs.Sample{Desc: copiedBytes, Value: float64(r.Bytes)})
 	for _, t := range r.Topics {
-		if t.State == mirror.StatePromoted {
+		if t.State == mirror.StatePromoted && countStopped(t) == 0 {
 			continue
 		}
 		topic, behind := []string{t.Name}, time.Since(cmp.Or(t.CaughtUp, d.started))

@@ -23,12 +23,19 @@ func describeQuorum(ctx context.Context, controller kmsg.Requestor) ([]health.Qu
 	return QuorumMembers(q), nil
 }
 
-// QuorumMembers returns a quorum's voters in their order, and then its observers.
-func QuorumMembers(q *kafkaquery.Quorum) (members []health.QuorumMember) {
-	var now int64 = -1 // The leader reports its own clock as its time of catching up.
+// leaderClock returns the leader's time in Unix milliseconds, or -1. It reports that as its time of catching
+// up.
+func leaderClock(q *kafkaquery.Quorum) int64 {
+	var now int64 = -1
 	for _, v := range q.CurrentVoters {
 		now = max(now, v.LastCaughtUpTimestamp)
 	}
+	return now
+}
+
+// QuorumMembers returns a quorum's voters in their order, and then its observers.
+func QuorumMembers(q *kafkaquery.Quorum) (members []health.QuorumMember) {
+	now := leaderClock(q)
 	for i, v := range slices.Concat(q.CurrentVoters, q.Observers) {
 		isVoter := i < len(q.CurrentVoters)
 		members = append(members, health.QuorumMember{

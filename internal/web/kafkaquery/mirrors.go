@@ -30,19 +30,21 @@ func (c *Cluster) LoadMirrorStatus(ctx context.Context, mirrors []*health.Mirror
 	if len(mirrors) == 0 || c.Image().Topic(mirrorlog.Topic) == nil {
 		return nil
 	}
-	if err := ReadMirrorStatus(ctx, c.broker(c.leaderOf(statusPartition)), mirrors); err != nil {
+	if err := ReadMirrorStatus(ctx, c.broker(c.leaderOf(statusPartition)), mirrors, time.Now()); err != nil {
 		return fmt.Errorf("this node cannot read the mirrors' status from %s: %w", mirrorlog.Topic, err)
 	}
 	return nil
 }
 
 // ReadMirrorStatus gives each mirror the latest status that its tool has written. leader reaches the leader
-// of the status partition. After an error, the rest of the mirrors are Unknown.
+// of the status partition, and now is the cluster's time. After an error, the rest are Unknown.
 //
 // A running tool keeps rewriting the status of all its topics. So the search goes back from the log's end,
 // and usually reads one record for each topic.
-func ReadMirrorStatus(ctx context.Context, leader kmsg.Requestor, mirrors []*health.Mirror) error {
-	s := statusSearch{leader: leader, wanted: map[string]*health.Mirror{}}
+func ReadMirrorStatus(
+	ctx context.Context, leader kmsg.Requestor, mirrors []*health.Mirror, now time.Time,
+) error {
+	s := statusSearch{leader: leader, now: now, wanted: map[string]*health.Mirror{}}
 	for _, m := range mirrors {
 		if m.NeedsStatus() {
 			s.wanted[m.Topic] = m
@@ -61,6 +63,7 @@ func ReadMirrorStatus(ctx context.Context, leader kmsg.Requestor, mirrors []*hea
 // statusSearch is the state of one call of ReadMirrorStatus.
 type statusSearch struct {
 	leader kmsg.Requestor
+	now    time.Time
 	wanted map[string]*health.Mirror // those without a record so far, by topic
 	bytes  int                       // fetched so far
 }
@@ -123,9 +126,7 @@ type statusRecord struct {
 // search's bytes run out, since the rest of the range may hold later ones.
 func (s *statusSearch) readWindow(ctx context.Context, from, end int64) (map[string]statusRecord, error) {
 	latest := map[string]statusRecord{}
-	var damage error
-	r := recordReader{next: from, end: end, codec: &batch.Decompressor{MaxBytes: fetchBytes}}
-	r.visit = func(rec *Record) bool {
+	exhausted, err := s.read(ctx, from, end, func(rec *Record) {
 		if m := s.wanted[string(rec.Key)]; m != nil {
 			found := statusRecord{written: time.UnixMilli(rec.Timestamp)}
 			if rec.Value != nil {
@@ -133,25 +134,40 @@ func (s *statusSearch) readWindow(ctx context.Context, from, end int64) (map[str
 			}
 			latest[m.Topic] = found
 		}
+	})
+	if exhausted {
+		return nil, nil
+	}
+	return latest, err
+}
+
+// read visits the records in a range of offsets, until the search's bytes are exhausted.
+func (s *statusSearch) read(
+	ctx context.Context, from, end int64, visit func(*Record),
+) (exhausted bool, err error) {
+	var damage error
+	r := recordReader{next: from, end: end, codec: &batch.Decompressor{MaxBytes: fetchBytes}}
+	r.visit = func(rec *Record) bool {
+		visit(rec)
 		damage = rec.Err
 		return damage == nil
 	}
 	for r.next < end && damage == nil {
 		if s.bytes >= maxStatusBytes {
-			return nil, nil
+			return true, nil
 		}
 		// A fetch has no last offset, so its size keeps it from bringing the later windows again.
 		size := min(end-r.next, fetchBytes/usualStatusBytes) * usualStatusBytes
 		f, err := fetchFrom(ctx, s.leader, newFetch(statusPartition, r.next, int32(size)))
 		if err != nil || len(f.batches) == 0 { // Compaction may have removed the last records.
-			return latest, err
+			return false, err
 		}
 		s.bytes += len(f.batches)
 		if err := r.readBatches(ctx, f.batches); err != nil {
-			return nil, err
+			return false, err
 		}
 	}
-	return latest, damage
+	return false, damage
 }
 
 // adopt ends the search for the topics whose records can be decoded.
@@ -163,7 +179,7 @@ func (s *statusSearch) adopt(latest map[string]statusRecord) (err error) {
 		}
 		if m := s.wanted[topic]; found.status.TopicID == m.ID { // An earlier topic may have had the name.
 			m.Status = &found.status
-			m.Age = max(0, time.Since(found.written))
+			m.Age = max(0, s.now.Sub(found.written))
 		}
 		delete(s.wanted, topic)
 	}

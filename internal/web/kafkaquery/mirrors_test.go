@@ -52,7 +52,7 @@ func TestMirrorStatusIsBoundedInALongLog(t *testing.T) {
 	for i := range topics {
 		mirrors = append(mirrors, &health.Mirror{Topic: fmt.Sprint(i), ID: mirrorID})
 	}
-	if err := ReadMirrorStatus(t.Context(), log, mirrors); err != nil || log.sent > 120*topics {
+	if err := ReadMirrorStatus(t.Context(), log, mirrors, time.Now()); err != nil || log.sent > 120*topics {
 		t.Fatalf("%d bytes, %v", log.sent, err)
 	}
 	for i, m := range mirrors {
@@ -64,7 +64,7 @@ func TestMirrorStatusIsBoundedInALongLog(t *testing.T) {
 	log.sent = 0
 	log.record = func(int64) (string, []byte) { return "other", make([]byte, 2000) }
 	abandoned := &health.Mirror{Topic: "abandoned"}
-	err := ReadMirrorStatus(t.Context(), log, []*health.Mirror{abandoned})
+	err := ReadMirrorStatus(t.Context(), log, []*health.Mirror{abandoned}, time.Now())
 	if err != nil || log.sent > maxStatusBytes+2*fetchBytes || abandoned.State() != health.StateNotRunning {
 		t.Errorf("%+v after %d bytes, %v", abandoned, log.sent, err)
 	}
@@ -91,7 +91,8 @@ func TestMirrorStatusIsTheLastRecordOfItsTopic(t *testing.T) {
 			return "other", []byte("no status")
 		}}
 		m := &health.Mirror{Topic: "orders", ID: mirrorID}
-		if err := ReadMirrorStatus(t.Context(), log, []*health.Mirror{m}); !errors.Is(err, tc.err) || m.State() != tc.want {
+		err := ReadMirrorStatus(t.Context(), log, []*health.Mirror{m}, time.Now())
+		if !errors.Is(err, tc.err) || m.State() != tc.want {
 			t.Errorf("%s: %+v, %v", name, m, err)
 		}
 	}

@@ -15,8 +15,9 @@ import (
 
 // mirrorView is what a user may see of a topic that a mirror or a restore writes.
 type mirrorView struct {
-	Status status
-	Source *mirrortag.Source // nil without the permission to read the topic's settings
+	Status   status
+	ReadOnly bool              // false for an ordinary topic that a mirror selects
+	Source   *mirrortag.Source // nil without the permission to read the topic's settings
 
 	// The rest is from the tool's latest status.
 	Reported       bool
@@ -36,6 +37,7 @@ var mirrorBadges = [...]status{
 	health.StatePromoting:  {warning, "promotion unfinished"},
 	health.StateRestoring:  {warning, "restore unfinished"},
 	health.StateStopped:    {critical, "mirror: stopped"},
+	health.StateOmitted:    {critical, "mirror: not copied"},
 }
 
 // loadMirrors returns the mirrors among some topics, by name. One partition holds the status of all, so the
@@ -46,8 +48,9 @@ func loadMirrors(ctx context.Context, r *request, topics ...*meta.Topic) map[str
 	if r.SeesCluster() {
 		r.warn(err)
 	}
+	omitted, _ := r.Kafka.AsNode().LoadOmittedTopics(ctx) // A cluster without mirrors needs no warning.
 	views := make(map[string]*mirrorView, len(mirrors))
-	for _, m := range mirrors {
+	for _, m := range slices.Concat(omitted, mirrors) {
 		views[m.Topic] = newMirrorView(r, m)
 	}
 	return views
@@ -55,7 +58,8 @@ func loadMirrors(ctx context.Context, r *request, topics ...*meta.Topic) map[str
 
 func newMirrorView(r *request, m *health.Mirror) *mirrorView {
 	v := &mirrorView{Status: mirrorBadges[m.State()], Delay: kafkaquery.Unknown}
-	if r.User.May(acl.DescribeConfigs, acl.Topic, m.Topic) {
+	v.ReadOnly = m.Setting.State != mirrortag.None
+	if v.ReadOnly && r.User.May(acl.DescribeConfigs, acl.Topic, m.Topic) {
 		v.Source = &m.Setting.Source
 	}
 	if m.Status == nil {
