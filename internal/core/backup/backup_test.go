@@ -34,10 +34,34 @@ func TestExpiry(t *testing.T) {
 		{"delete", "9223372036854775807", time.Hour, false},
 		{"delete", "60000", 31 * time.Second, true},
 	} {
-		x := NewExpiry(c.policy, c.retention)
+		x := NewExpiry(c.policy, c.retention, "")
 		x.Add(backupfile.Entry{Chunk: backupfile.Chunk{OldestMs: now.Add(-c.age).UnixMilli()}, Size: 1}, nil, now)
 		if x.Any() != c.want || c.want && x.RaisedMs(now) < (c.age+time.Hour).Milliseconds() {
 			t.Errorf("%+v", c)
+		}
+	}
+}
+
+func TestExpiry_BySize(t *testing.T) {
+	sparse := newShelf().backup(1, "_ 1 _").chunks["1"]
+	for _, c := range []struct {
+		policy, limit string
+		chunk         backupfile.Chunk
+		raised        int64
+	}{
+		{"delete", "200", backupfile.Chunk{}, 0},
+		{"delete", "199", backupfile.Chunk{}, 200},
+		{"delete", "-1", sparse, 0},
+		{"compact", "1", sparse, 0},
+		{"compact,delete", "300", sparse, 200 + 4*61 + 300},
+		{"compact,delete", "300", backupfile.Chunk{}, 400 + 2*61 + 300},
+	} {
+		x := NewExpiry(c.policy, "-1", c.limit)
+		for _, c.chunk.Log = range []backupfile.LogID{0, 1, 0} {
+			x.Add(backupfile.Entry{Chunk: c.chunk, Size: 100}, nil, time.Time{})
+		}
+		if x.Overflows() != (c.raised > 0) || x.Overflows() && x.RaisedBytes() != c.raised {
+			t.Errorf("%s with %s bytes: %v, %d", c.policy, c.limit, x.Overflows(), x.RaisedBytes())
 		}
 	}
 }

@@ -75,6 +75,7 @@ type topicRestore struct {
 	id       [16]byte
 	state    mirrortag.State
 	settings map[string]string // that it gets at the end
+	defaults map[string]string // of the destination
 	expiry   backup.Expiry
 }
 

@@ -128,7 +128,9 @@ func (s *replay) usePack(ctx context.Context, pack pack) error {
 		if p == nil || e.To <= p.saved.Start || e.From >= p.goal {
 			continue
 		}
-		p.topic.expiry.Add(e, p.saved.Groups, time.Now())
+		if !p.topic.exists {
+			p.topic.expiry.Add(e, p.saved.Groups, time.Now())
+		}
 		if _, waits := s.unwritten[p]; waits {
 			s.flush(ctx)
 		}

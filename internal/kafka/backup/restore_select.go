@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kalda/kalda/internal/core/backup"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/backupfile"
@@ -126,11 +125,9 @@ func (r *restoreRun) selectTopics(ctx context.Context, mirrors []destination.Mir
 }
 
 func (r *restoreRun) newTopic(saved *backupfile.Topic) *topicRestore {
-	settings := settingsOf(saved)
 	t := &topicRestore{
 		saved: saved, name: r.newName(saved.Name),
 		source: mirrortag.Source{Restore: true, Cluster: r.tag.String(), Topic: saved.Name},
-		expiry: backup.NewExpiry(settings.Get(keyPolicy), settings.Get(keyRetention)),
 	}
 	for i, p := range saved.Partitions {
 		target := destination.Target{Partition: mirror.Partition{Topic: t.name, Index: int32(i)}, Source: t.source}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/backup"
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/backupfile"
 	"github.com/kalda/kalda/internal/format/schemalog"
@@ -17,8 +18,9 @@ import (
 )
 
 const (
-	keyRetention = "retention.ms"
-	keyPolicy    = "cleanup.policy"
+	keyRetention      = "retention.ms"
+	keyRetentionBytes = "retention.bytes"
+	keyPolicy         = "cleanup.policy"
 )
 
 func settingsOf(t *backupfile.Topic) mirror.Settings {
@@ -50,7 +52,7 @@ func restoredSettings(t *backupfile.Topic, defaults map[string]string) map[strin
 	case !t.SettingsKnown && t.Name == schemalog.Topic:
 		return map[string]string{keyPolicy: "compact"}
 	case !t.SettingsKnown:
-		return map[string]string{keyPolicy: "delete", keyRetention: "-1", "retention.bytes": "-1"}
+		return map[string]string{keyPolicy: "delete", keyRetention: "-1", keyRetentionBytes: "-1"}
 	}
 	settings := map[string]string{}
 	for key, value := range t.Inherited {
@@ -69,6 +71,8 @@ func (r *restoreRun) createTopics(ctx context.Context) {
 	var specs []destination.Topic
 	for _, t := range topics {
 		t.settings = restoredSettings(t.saved, defaults)
+		t.defaults = defaults
+		t.expiry = backup.NewExpiry(t.setting(keyPolicy), t.setting(keyRetention), t.setting(keyRetentionBytes))
 		spec := r.specOf(t)
 		spec.Configs[keyRetention] = "-1"
 		specs = append(specs, spec)
@@ -102,16 +106,31 @@ func (r *restoreRun) specOf(t *topicRestore) destination.Topic {
 // A topic under its own name gets its producers back, so its retention stays finite.
 func (r *restoreRun) chooseRetention(t *topicRestore) {
 	seeksOldRecords := t.isRenamed() || !r.Until.IsZero() || cmp.Or(r.Backup, Latest) != Latest
-	if r.KeepRetention || !t.expiry.Any() || t.expiry.IsRoutine() && !seeksOldRecords {
+	if r.KeepRetention {
 		return
 	}
-	raised := "-1"
-	if !t.isRenamed() {
-		raised = strconv.FormatInt(t.expiry.RaisedMs(time.Now()), 10)
+	if t.expiry.Any() && (seeksOldRecords || !t.expiry.IsRoutine()) {
+		r.raiseLimit(t, keyRetention, t.expiry.RaisedMs(time.Now()))
 	}
-	t.settings[keyRetention] = raised
-	r.repo.noticef("topic %s has retention.ms=%s, because its own would soon delete restored records. It takes more space until you run: kalda configs --bootstrap-server ADDRESS --alter --topic %[1]s --add-config retention.ms=%[3]s",
-		t.name, raised, settingsOf(t.saved).Get(keyRetention))
+	// A topic that is not compacted usually exceeds its limit by part of a segment, as it did on the source.
+	isCompacted := strings.Contains(t.setting(keyPolicy), "compact")
+	if t.expiry.Overflows() && (seeksOldRecords || isCompacted) {
+		r.raiseLimit(t, keyRetentionBytes, t.expiry.RaisedBytes())
+	}
+}
+
+func (r *restoreRun) raiseLimit(t *topicRestore, key string, limit int64) {
+	if t.isRenamed() {
+		limit = -1
+	}
+	r.repo.noticef("topic %s has %s=%d, because its own would soon delete restored records. It takes more space until you run: kalda configs --bootstrap-server ADDRESS --alter --topic %[1]s --add-config %[2]s=%[4]s",
+		t.name, key, limit, t.setting(key))
+	t.settings[key] = strconv.FormatInt(limit, 10)
+}
+
+// setting returns the value that a key will have on the destination.
+func (t *topicRestore) setting(key string) string {
+	return mirror.Settings{Overrides: t.settings, Inherited: t.defaults}.Get(key)
 }
 
 // applyRetention ends the suspension of retention by time.

@@ -29,7 +29,7 @@ func Restore(env *cli.Env, args []string) int {
 		{Name: "acls", Help: "Create the backup's ACLs even if the cluster is in use, and fail if it has no authorizer."},
 		{Name: "no-acls", Help: "Create no ACLs."},
 		{Name: "no-groups", Help: "Restore no groups' positions."},
-		{Name: "keep-retention", Help: "Restore retention.ms even if it deletes restored records at once."},
+		{Name: "keep-retention", Help: "Restore retention.ms and retention.bytes even if they delete restored records at once."},
 		{Name: "skip-damaged", Help: "Leave out the offsets that the backup has lost, instead of stopping their partitions."},
 	})
 	return runCommand(env, args, aboutRestore, flags, (*commandRun).restore)
