@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"slices"
 	"time"
 
 	"github.com/kalda/kalda/internal/format/backupfile"
@@ -23,7 +24,8 @@ type Needs struct {
 	running    map[backupfile.ID]bool
 	bases      map[backupfile.ID]bool
 	increments map[backupfile.ID]bool
-	starts     map[backupfile.LogID]int64 // the lowest offset that a kept backup holds
+	starts     map[backupfile.LogID]int64   // the lowest offset that a kept backup holds
+	alone      map[backupfile.LogID][]Range // what KeepAlone has added
 }
 
 // NewNeeds returns the needs of the backups that are running.
@@ -31,6 +33,7 @@ func NewNeeds(leases []backupfile.Lease, now time.Time) *Needs {
 	n := &Needs{
 		running: map[backupfile.ID]bool{}, bases: map[backupfile.ID]bool{},
 		increments: map[backupfile.ID]bool{}, starts: map[backupfile.LogID]int64{},
+		alone: map[backupfile.LogID][]Range{},
 	}
 	for _, lease := range leases {
 		if now.Sub(lease.Time) < LeaseLife {
@@ -55,6 +58,18 @@ func (n *Needs) Keep(m *backupfile.Manifest) {
 	}
 }
 
+// KeepAlone adds the needs of a backup that outlives its successors, without the records that they added.
+func (n *Needs) KeepAlone(m *backupfile.Manifest) {
+	for _, increment := range m.Increments {
+		n.increments[increment.Backup] = true
+	}
+	for _, t := range m.Topics {
+		for _, p := range t.Partitions {
+			n.alone[p.Log] = append(n.alone[p.Log], Range{p.Start, p.End})
+		}
+	}
+}
+
 // Running reports whether a backup may still be running. None of its objects may be touched then.
 func (n *Needs) Running(id backupfile.ID) bool { return n.running[id] }
 
@@ -68,5 +83,6 @@ func (n *Needs) Increment(id backupfile.ID) bool { return n.increments[id] }
 // id to different logs, which only keeps a chunk for longer.
 func (n *Needs) Chunk(c backupfile.Chunk) bool {
 	start, known := n.starts[c.Log]
-	return known && c.To > start
+	overlaps := func(r Range) bool { return c.To > r.From && c.From < r.To }
+	return known && c.To > start || slices.ContainsFunc(n.alone[c.Log], overlaps)
 }

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/kalda/kalda/internal/format/backupfile"
 )
@@ -28,6 +29,11 @@ type Verdict []Fault
 
 // Whole reports whether a restore gives back what the cluster held when it was read.
 func (v Verdict) Whole() bool { return len(v) == 0 }
+
+// Has reports whether there is a fault of this kind.
+func (v Verdict) Has(kind FaultKind) bool {
+	return slices.ContainsFunc(v, func(f Fault) bool { return f.Kind == kind })
+}
 
 // Judge says whether a partition of a topic restores whole. Every command asks this function.
 //

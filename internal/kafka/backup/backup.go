@@ -7,23 +7,31 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/backup"
+	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/format/backupfile"
 	"github.com/kalda/kalda/internal/kafka/mirror/source"
+	"github.com/kalda/kalda/internal/kafka/objectstore"
 )
 
 // Options configure a backup. The zero value adds what is new in all topics.
 type Options struct {
 	Topics func(name string) bool // nil for all; _schemas is always included
-	// StartOver selects the topics whose partitions are copied anew instead of stopping. It may be nil.
+	// Exclude selects the topics that the backup does not hold at all, not even as its base does. It may be nil.
+	Exclude func(name string) bool
+	// StartOver selects the topics whose gaps are expected, and so are no Problem. It may be nil.
 	StartOver func(name string) bool
 	Full      bool          // depend on no earlier backup
 	Rate      int64         // bytes per second, or 0
 	Timeout   time.Duration // 0 for DefaultTimeout
+	// MirrorStatus gives a standby's topics their status, from the leader of its partition. It may be nil.
+	MirrorStatus func(ctx context.Context, leader kmsg.Requestor, mirrors []*health.Mirror, now time.Time) error
 }
 
 // backupRun is one run of Backup.
@@ -33,16 +41,18 @@ type backupRun struct {
 	client *kgo.Client
 
 	round
-	bases   []backupfile.ID        // the stored manifests that it depends on
-	earlier []backupfile.Increment // those before its own
-	leases  []backupfile.Lease
-	packs   *packWriter
+	previous *backupfile.Manifest   // the latest backup, even if this one does not depend on it
+	bases    []backupfile.ID        // the stored manifests that it depends on
+	earlier  []backupfile.Increment // those before its own
+	leases   []backupfile.Lease
+	packs    *packWriter
 
 	transactions *transactionWatch
 }
 
-// Backup copies what the cluster has gained since the latest backup, and returns the new manifest. A
-// partition that stops is a Problem. After an error, the earlier backups are as they were.
+// Backup copies what the cluster has gained since the latest backup, and returns the new manifest. Each fault
+// of its verdict is a Problem, and so is a gap since the backup before. After an error, the earlier backups
+// are as they were.
 func (r *Repository) Backup(ctx context.Context, client *kgo.Client, o Options,
 ) (*backupfile.Manifest, error) {
 	o.Timeout = cmp.Or(o.Timeout, DefaultTimeout)
@@ -50,8 +60,7 @@ func (r *Repository) Backup(ctx context.Context, client *kgo.Client, o Options,
 	if err != nil {
 		return nil, err
 	}
-	b := &backupRun{Options: o, repo: r.withPatience(0), client: client}
-	b.repo.Notice = withoutRepeats(r.Notice)
+	b := &backupRun{Options: o, repo: r.withPatience(0).reportingOnce(), client: client}
 	if err := b.begin(ctx, cluster.ID); err != nil {
 		return nil, err
 	}
@@ -72,7 +81,13 @@ func (r *Repository) Backup(ctx context.Context, client *kgo.Client, o Options,
 	return b.manifest, nil
 }
 
-// withoutRepeats keeps each round from giving the same notices again.
+// reportingOnce keeps a command that makes several passes from saying the same in each.
+func (r *Repository) reportingOnce() *Repository {
+	quiet := *r
+	quiet.Notice, quiet.Problem = withoutRepeats(r.Notice), withoutRepeats(r.Problem)
+	return &quiet
+}
+
 func withoutRepeats(report func(string)) func(string) {
 	seen := map[string]bool{}
 	return func(text string) {
@@ -107,6 +122,7 @@ func (b *backupRun) begin(ctx context.Context, cluster string) error {
 		b.repo.noticef("%v; the new backup does not depend on it", fault)
 	}
 	b.base = cmp.Or(base, &backupfile.Manifest{})
+	b.previous = b.base
 	if b.Full {
 		b.base = &backupfile.Manifest{NextLog: b.base.NextLog}
 	}
@@ -171,13 +187,18 @@ func (b *backupRun) checkBase(ctx context.Context) error {
 		}
 		return b.renewLease(ctx)
 	})
+	if errors.Is(err, objectstore.ErrArchived) {
+		b.repo.noticef("the packs of earlier backups were not checked: %v", err)
+		b.manifest.AbsentPacks = b.base.AbsentPacks // The next backup tries again.
+		return nil
+	}
 	if err != nil {
 		return err
 	}
 	for _, t := range b.base.Topics {
-		for i, p := range t.Partitions {
-			if missing := coverage.Missing(p); len(missing) > 0 {
-				b.repo.problemf("%s-%d is copied anew, because the store has lost its %v; `kalda backup verify` tells which earlier backups are damaged", t.Name, i, missing[0])
+		for i := range t.Partitions {
+			if verdict := backup.Judge(&t, i, coverage); verdict.Has(backup.Lost) {
+				b.repo.problemf("%s, so it must be copied anew; `kalda backup verify` tells which earlier backups are damaged", verdict[0].Text)
 				t.Partitions[i].Resume = nil
 			}
 		}
@@ -214,25 +235,31 @@ func (b *backupRun) writePacks(ctx context.Context, cluster source.Cluster) (man
 	for _, text := range b.problems {
 		b.repo.Problem(text)
 	}
-	b.reportStops()
+	b.manifest.AddImpliedFaults()
+	b.reportVerdict()
 	return b.manifest.Encode()
 }
 
-func (b *backupRun) reportStops() {
+func (b *backupRun) reportVerdict() {
 	for _, t := range b.manifest.Topics {
-		for i, p := range t.Partitions {
-			if t.Unselected && p.Resume == nil {
-				b.repo.problemf("the store has lost records of %s-%d, and --topics keeps it from being copied anew", t.Name, i)
+		remedy := "The next backup tries again"
+		if t.Unselected {
+			remedy = "It stays so until --topics selects it, or --exclude-topics drops it"
+		}
+		for _, fault := range backup.JudgeTopics(nil, t) {
+			isReported := slices.ContainsFunc(b.problems, func(s string) bool { return strings.HasSuffix(fault.Text, s) })
+			if !isReported {
+				b.repo.problemf("%s. %s", fault.Text, remedy)
 			}
-			if p.Stop == nil || t.Unselected {
-				continue
-			}
-			remedy := fmt.Sprintf("To copy it anew, add --start-over %s; earlier backups keep the old records", t.Name)
-			if !hasDiverged(p.Stop) {
-				remedy = "The next backup tries again"
-			}
-			b.repo.problemf("%s-%d stopped at offset %d (%s): %s. %s",
-				t.Name, i, p.End, p.Stop.Cause, p.Stop.Message, remedy)
 		}
 	}
+}
+
+// reportGap says that the cluster no longer continues the backup before. Only this run can know that.
+func (b *backupRun) reportGap(topic, format string, args ...any) {
+	report := b.repo.problemf
+	if b.startsOver(topic) {
+		report = b.repo.noticef
+	}
+	report("%s. It is copied anew, and earlier backups keep the old records", fmt.Sprintf(format, args...))
 }

@@ -31,16 +31,10 @@ const (
 	suspectAfter = 5 * time.Second
 )
 
-// hasDiverged reports whether the partition in the cluster no longer continues the one in the backup.
-func hasDiverged(stop *backupfile.Stop) bool {
-	return stop != nil && slices.Contains([]mirror.Cause{
-		mirror.CauseTruncated, mirror.CauseRecreated, mirror.CauseDiffers, mirror.CauseExpired,
-		mirror.CauseCompacted,
-	}, mirror.Cause(stop.Cause))
+// reusesOffsets reports whether a cause means that the cluster's offsets no longer name the copied records.
+func reusesOffsets(cause mirror.Cause) bool {
+	return cause == mirror.CauseTruncated || cause == mirror.CauseDiffers || cause == mirror.CauseRecreated
 }
-
-// isUnread reports whether a partition has stopped for a cause that may pass.
-func isUnread(p backupfile.Partition) bool { return p.Stop != nil && !hasDiverged(p.Stop) }
 
 // partitionCopy is a partition during a backup.
 type partitionCopy struct {
@@ -72,7 +66,7 @@ func (p *partitionCopy) resume(old backupfile.Partition) bool {
 
 // startLog begins a new copy of a partition, at its log start.
 func (b *backupRun) startLog(p *partitionCopy) {
-	*p.entry = backupfile.Partition{Log: b.manifest.NextLog, FirstCopy: true}
+	*p.entry = backupfile.Partition{Log: b.manifest.NextLog, FirstCopy: true, Generation: p.entry.Generation}
 	b.manifest.NextLog++
 	p.Position, p.AcceptGap = mirror.Position{}, !p.isCompacted() || b.startsOver(p.Partition.Topic)
 	p.goals = 0
@@ -86,8 +80,9 @@ func (p *partitionCopy) finish() {
 	if stop != nil && p.old != nil && p.old.Log != p.entry.Log {
 		*p.entry = *p.old // A whole old copy is worth more than a part of a new one.
 		p.entry.Stop = stop
+		return
 	}
-	if hasDiverged(stop) && p.old != nil {
+	if stop != nil && reusesOffsets(mirror.Cause(stop.Cause)) && p.old != nil {
 		return // Today's positions do not refer to these records.
 	}
 	for name, position := range p.groups {
@@ -209,21 +204,29 @@ func (c *copying) end(p *partitionCopy) {
 	delete(c.active, p.Partition)
 }
 
-// onStop copies a partition anew if that loses nothing that the backups were to hold, or if the operator has
-// asked for it. A compacted partition holds its whole state at all times.
-func (c *copying) onStop(p *partitionCopy, cause *mirror.Stop) {
-	stop := &backupfile.Stop{Cause: string(cause.Cause), Message: cause.Message}
-	overtaken := cause.Cause == mirror.CauseExpired && p.entry.FirstCopy
-	losesNothing := cause.Cause == mirror.CauseCompacted || overtaken
-	requested := hasDiverged(stop) && c.startsOver(p.Partition.Topic)
-	if (losesNothing || requested) && p.starts < maxStarts {
-		c.repo.noticef("%v is copied anew: %s", p.Partition, cause.Message)
-		c.startLog(p)
-		c.reader.Assign(p.Assignment)
+// onStop copies a partition anew if the cluster no longer continues the copy. That is a gap, unless it loses
+// nothing that the backups were to hold. A compacted partition holds its whole state at all times.
+//
+// A topic that is recreated during a round is left to the next one, since its partitions and settings are new.
+func (c *copying) onStop(p *partitionCopy, stop *mirror.Stop) {
+	isRewound := reusesOffsets(stop.Cause) && stop.Cause != mirror.CauseRecreated
+	canStartAnew := isRewound || stop.Cause.Acceptable()
+	if !canStartAnew || p.starts >= maxStarts {
+		p.entry.Stop = &backupfile.Stop{Cause: string(stop.Cause), Message: stop.Message}
+		c.end(p)
 		return
 	}
-	p.entry.Stop = stop
-	c.end(p)
+	isOvertaken := stop.Cause == mirror.CauseExpired && p.entry.FirstCopy
+	if stop.Cause == mirror.CauseCompacted || isOvertaken {
+		c.repo.noticef("%v is copied anew: %s", p.Partition, stop.Message)
+	} else {
+		c.reportGap(p.Partition.Topic, "%v has a gap (%s): %s", p.Partition, stop.Cause, stop.Message)
+	}
+	if isRewound {
+		p.entry.Generation++
+	}
+	c.startLog(p)
+	c.reader.Assign(p.Assignment)
 }
 
 func (c *copying) onTick(ctx context.Context) error {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/core/backup"
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/backupfile"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
@@ -36,26 +37,57 @@ func (b *backupRun) omit(report func(string), format string, args ...any) {
 func (r *round) addProblem(text string) { r.problems = append(r.problems, text) }
 
 func (b *backupRun) noteAbsent(topic string) {
-	b.repo.noticef("topic %s is deleted or hidden from this user; only earlier backups can hold it", topic)
+	b.repo.noticef("topic %s is deleted; only earlier backups can hold it", topic)
+}
+
+// keepHidden accounts for the base's topics that the cluster no longer shows. One that still exists stays as
+// the base has it, and is not whole.
+func (b *backupRun) keepHidden(ctx context.Context, cluster source.Cluster) {
+	shown := map[string]bool{}
+	for _, t := range cluster.Topics {
+		shown[t.Name] = true
+	}
+	for _, t := range b.base.Topics {
+		switch {
+		case shown[t.Name] || b.excludes(t.Name):
+		case !source.IsHidden(ctx, b.client, t.ID):
+			b.noteAbsent(t.Name)
+		case b.Topics != nil && !b.Topics(t.Name):
+			b.keepUnselected(t.Name)
+		default:
+			t.Unselected, t.Partitions = false, slices.Clone(t.Partitions)
+			for i := range t.Partitions {
+				t.Partitions[i].Stop = &backupfile.Stop{
+					Cause: string(causeUnavailable), Message: "the topic is now hidden from this user; grant Read, or add --exclude-topics",
+				}
+			}
+			b.manifest.Topics = append(b.manifest.Topics, t)
+		}
+	}
+}
+
+// excludes spares _schemas, without which the other topics' records may be unreadable.
+func (b *backupRun) excludes(topic string) bool {
+	return b.Exclude != nil && b.Exclude(topic) && topic != schemalog.Topic
 }
 
 // keepUnselected keeps a topic that --topics leaves out as the base has it. After a backup of one topic, a
-// prune would otherwise remove all others.
+// restore would otherwise lack all others.
 func (b *backupRun) keepUnselected(topic string) {
 	wasRead := func(p backupfile.Partition) bool { return !p.FirstCopy || p.End > p.Start }
 	if old := b.base.Topic(topic); old != nil && slices.ContainsFunc(old.Partitions, wasRead) {
 		kept := *old
 		kept.Unselected = true
 		b.manifest.Topics = append(b.manifest.Topics, kept)
-		b.omit(b.repo.Notice, "topic %s is as in an earlier backup, because --topics left it out; a backup with --full drops it", topic)
+		b.omit(b.repo.Notice, "topic %s is as in an earlier backup, because --topics left it out; --exclude-topics drops it", topic)
 	}
 }
 
 // noteLeftOut lets a restore say that the cluster had further topics.
 func (b *backupRun) noteLeftOut(cluster source.Cluster) {
 	for _, t := range cluster.Topics {
-		if isUserTopic(t) && b.Topics != nil && !b.Topics(t.Name) && b.base.Topic(t.Name) == nil {
-			text := "the backup lacks topics that --topics left out, such as " + t.Name
+		if isUserTopic(t) && b.manifest.Topic(t.Name) == nil {
+			text := backup.LeftOutTopics + " or --exclude-topics named, such as " + t.Name
 			b.manifest.Omissions = append(b.manifest.Omissions, text)
 			return
 		}
@@ -71,6 +103,9 @@ func (b *backupRun) describeTopics(ctx context.Context, cluster source.Cluster,
 	var names []string
 	matched := b.Topics == nil
 	for _, t := range cluster.Topics {
+		if b.excludes(t.Name) {
+			continue
+		}
 		selected := b.Topics == nil || b.Topics(t.Name)
 		if t.Name == schemalog.Topic || isUserTopic(t) && selected {
 			topics, names = append(topics, t), append(names, t.Name)
@@ -82,11 +117,12 @@ func (b *backupRun) describeTopics(ctx context.Context, cluster source.Cluster,
 	if !matched {
 		return nil, nil, errors.New("--topics matches no topic that this user may see; it must match the whole name")
 	}
-	b.noteLeftOut(cluster)
-	settings, err := source.Settings(ctx, b.client, names)
-	if err != nil {
-		b.addProblem(fmt.Sprintf("some topics' settings could not be read: %v", err))
+	isExcluded := func(t mirror.Topic) bool { return isUserTopic(t) && b.excludes(t.Name) }
+	if b.Topics == nil && !slices.ContainsFunc(topics, isUserTopic) && slices.ContainsFunc(cluster.Topics, isExcluded) {
+		return nil, nil, errors.New("--exclude-topics leaves no topic")
 	}
+	b.keepHidden(ctx, cluster)
+	settings, settingsErr := source.Settings(ctx, b.client, names)
 	for _, t := range topics {
 		copies := b.addTopic(t, settings[t.Name])
 		if t.Name == schemalog.Topic {
@@ -96,28 +132,40 @@ func (b *backupRun) describeTopics(ctx context.Context, cluster source.Cluster,
 		}
 	}
 	slices.SortFunc(b.manifest.Topics, func(x, y backupfile.Topic) int { return cmp.Compare(x.Name, y.Name) })
-	for _, t := range b.base.Topics {
-		if b.manifest.Topic(t.Name) == nil {
-			b.noteAbsent(t.Name)
+	b.noteLeftOut(cluster)
+	b.judgeSettings(names, settings, settingsErr)
+	b.judgeStandbys(ctx, topics, settings)
+	return records, schemas, nil
+}
+
+// judgeSettings gives a fault to each topic whose settings could not be read. A user who has never had the
+// right to read them is taken to do without them.
+func (b *backupRun) judgeSettings(topics []string, settings map[string]mirror.Settings, failure error) {
+	const withdrawn = "this user may no longer read its settings; grant DescribeConfigs, or accept that with --start-over"
+	isWithdrawn := func(f backupfile.Fault) bool { return f.Message == withdrawn }
+	var failed string
+	if failure != nil {
+		failed = fmt.Sprintf("some topics' settings could not be read: %v", failure)
+		b.addProblem(failed)
+	}
+	for _, name := range topics {
+		t, old := b.manifest.Topic(name), b.base.Topic(name)
+		_, isAnswered := settings[name]
+		hadRight := old != nil && (old.SettingsKnown || slices.ContainsFunc(old.Faults, isWithdrawn))
+		switch {
+		case !isAnswered:
+			t.AddFault(backupfile.CauseSettings, cmp.Or(failed, "the cluster did not tell its settings"))
+		case !t.SettingsKnown && hadRight && !b.startsOver(name):
+			t.AddFault(backupfile.CauseSettings, withdrawn)
 		}
 	}
-	return records, schemas, nil
 }
 
 func (b *backupRun) addTopic(t mirror.Topic, settings mirror.Settings) (copies []*partitionCopy) {
 	old := b.base.Topic(t.Name)
+	predecessor := cmp.Or(old, b.previous.Topic(t.Name))
 	if old != nil && isRecreated(old, t) {
-		if !b.startsOver(t.Name) {
-			for i := range old.Partitions {
-				old.Partitions[i].Stop = &backupfile.Stop{
-					Cause: string(mirror.CauseRecreated), Message: "the topic was deleted and recreated, and the backup holds the old one",
-				}
-			}
-			old.Unselected = false
-			b.manifest.Topics = append(b.manifest.Topics, *old)
-			return nil
-		}
-		b.repo.noticef("topic %s was recreated and is copied anew; earlier backups hold the old one", t.Name)
+		b.reportGap(t.Name, "topic %s has a gap (%s): it was deleted and created again", t.Name, mirror.CauseRecreated)
 		old = nil
 	}
 	if !settings.Known {
@@ -134,6 +182,9 @@ func (b *backupRun) addTopic(t mirror.Topic, settings mirror.Settings) (copies [
 			Partition: mirror.Partition{Topic: t.Name, Index: int32(i)}, TopicID: t.ID, Settings: settings,
 		}}
 		if old == nil || i >= len(old.Partitions) || !p.resume(old.Partitions[i]) {
+			if predecessor != nil && i < len(predecessor.Partitions) {
+				p.entry.Generation = predecessor.Partitions[i].Generation
+			}
 			b.startLog(p)
 		}
 		copies = append(copies, p)
@@ -149,7 +200,7 @@ func isRecreated(old *backupfile.Topic, t mirror.Topic) bool {
 }
 
 // isReplacement reports whether a cluster seems to share only its id with that of a backup. A scheduled
-// backup of it would become the one that is restored, and the only one that pruning keeps.
+// backup of it would become the one that is restored.
 func isReplacement(cluster source.Cluster, base *backupfile.Manifest) bool {
 	exists := map[string]bool{}
 	for _, t := range cluster.Topics {
@@ -172,7 +223,7 @@ func (b *backupRun) readGroups(ctx context.Context, copies []*partitionCopy) {
 		groups, err = source.GroupsSoFar(ctx, b.client, nil) // A coordinator may be moving.
 	}
 	if err != nil {
-		b.omit(b.addProblem, "some groups' positions are missing or those of the backup before: %v", err)
+		b.omit(b.addProblem, backupfile.FailedGroups+"%v", err)
 	}
 	byPartition := map[mirror.Partition]*partitionCopy{}
 	for _, p := range copies {
@@ -192,18 +243,22 @@ func (b *backupRun) readGroups(ctx context.Context, copies []*partitionCopy) {
 }
 
 func (b *backupRun) readACLs(ctx context.Context) error {
+	const withdrawn = backupfile.FailedACLs + "its user may no longer describe the cluster; grant that, or accept it with --full"
+	hadRight := len(b.base.ACLs) > 0 || slices.Contains(b.base.Omissions, withdrawn)
 	acls, err := describeACLs(ctx, b.client)
 	switch {
 	case err == nil:
 		b.manifest.ACLs = acls
 	case errors.Is(err, kerr.SecurityDisabled):
-		b.omit(b.repo.Notice, "the backup holds no ACLs, because its cluster has no authorizer")
+		b.omit(b.repo.Notice, backupfile.OmittedACLs+", because its cluster has no authorizer")
 	case errors.Is(err, kerr.ClusterAuthorizationFailed) && len(b.manifest.Topics) == 0:
 		return errors.New("this user may see no topic and no ACL; it needs Read and DescribeConfigs on the topics")
+	case errors.Is(err, kerr.ClusterAuthorizationFailed) && hadRight:
+		b.omit(b.addProblem, withdrawn)
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
-		b.omit(b.repo.Notice, "the backup holds no ACLs, because its user lacks Describe on the cluster; for the same reason it may lack groups")
+		b.omit(b.repo.Notice, backupfile.OmittedACLs+", because its user lacks Describe on the cluster; for the same reason it may lack groups")
 	default:
-		b.omit(b.addProblem, "the backup holds no ACLs: %v", err)
+		b.omit(b.addProblem, backupfile.FailedACLs+"%v", err)
 	}
 	return nil
 }

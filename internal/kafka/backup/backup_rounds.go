@@ -31,7 +31,7 @@ func (r *round) isFirst() bool { return r.base.ID != r.manifest.ID }
 func (r *round) faults() int {
 	n := len(r.problems)
 	for _, p := range r.copies {
-		if isUnread(*p.entry) {
+		if p.entry.Stop != nil {
 			n++
 		}
 	}

@@ -148,7 +148,7 @@ func TestBackup_RefusesAnotherClusterAndANewerFormat(t *testing.T) {
 	})
 }
 
-func TestBackup_StopsOnlyTheDivergedPartition(t *testing.T) {
+func TestBackup_ReportsAGapOnceAndGoesOn(t *testing.T) {
 	for cause, diverge := range map[string]func(*rig){
 		"source-expired": func(r *rig) {
 			r.write("t", "missed")
@@ -172,25 +172,26 @@ func TestBackup_StopsOnlyTheDivergedPartition(t *testing.T) {
 			r.CreateTopic("other", 1, 1)
 			r.write("t", "a", "b")
 			r.commit("t", 1)
-			r.backup()
+			before := r.backup()
 			diverge(r)
 			r.write("t", "new")
 			r.commit("t", 2)
 			r.write("other", "x")
-			for range 2 {
-				r.backupWith(backup.Options{}, 1)
-				r.mentions(r.problems, "t-0", cause, "--start-over t")
-			}
-			r.prune()
-			r.restore(backup.RestoreOptions{Prefix: "old-", SkipDamaged: true}, 0)
-			r.mentions(r.notices, "not whole")
-			r.equal([]any{r.read("old-t"), r.position("old-t"), r.read("old-other")}, []any{"0:a 1:b", 1, "0:x"})
-
-			r.backupWith(backup.Options{StartOver: only("t")}, 0)
+			r.backupWith(backup.Options{}, 1)
+			r.mentions(r.problems, "has a gap", cause)
+			r.write("t", "newer")
 			r.backup()
-			r.restore(backup.RestoreOptions{Prefix: "new-", Topics: only("t")}, 0)
-			r.equal(r.read("new-t"), r.read("t"))
-			r.verify(0)
+			r.equal(r.verify(0).Intact, 3)
+			r.restore(backup.RestoreOptions{Prefix: "new-"}, 0)
+			r.equal([]any{r.read("new-t"), r.read("new-other")}, []any{r.read("t"), "0:x"})
+
+			if cause != "source-expired" { // What the cluster has deleted by offset expires in the backups too.
+				r.backupWith(backup.Options{Full: true}, 0)
+				r.equal(r.prune().Kept, 2)
+			}
+			r.restore(backup.RestoreOptions{Prefix: "old-", Backup: before.ID}, 0)
+			r.equal([]any{r.read("old-t"), r.position("old-t")}, []any{"0:a 1:b", 1})
+			r.equal(r.forget("t").Kept, 1)
 		})
 	}
 }
@@ -256,7 +257,7 @@ func TestPrune_FreesWhatHasExpiredEvenIfKilled(t *testing.T) {
 		before := r.store.Objects()
 		young, err := r.repo().Prune(r.t.Context(), time.Hour, false)
 		r.must(err)
-		dry, err := r.repo().Prune(r.t.Context(), 0, true)
+		dry, err := r.repo().PruneWith(r.t.Context(), backup.PruneOptions{Forget: only("deleted"), DryRun: true})
 		r.must(err)
 		r.equal([]any{young.Kept, dry.Kept, dry.Bytes > 0, r.store.Objects()}, []any{2, 1, true, before})
 		for step := range 6 {
@@ -266,10 +267,10 @@ func TestPrune_FreesWhatHasExpiredEvenIfKilled(t *testing.T) {
 			for key, object := range before {
 				r.store.Set(key, object)
 			}
-			_, err := r.killedAt(step).Prune(r.t.Context(), 0, false)
+			_, err := r.killedAt(step).PruneWith(r.t.Context(), backup.PruneOptions{Forget: only("deleted")})
 			r.mentions(err, "canceled")
 			r.verify(0)
-			r.equal(r.prune().Kept, 1)
+			r.equal(r.forget("deleted").Kept, 1)
 			r.verify(0)
 			r.equal(r.find("in-expiring")+r.find("in-deleted"), "")
 			r.equal(len(r.keys("")), 2+len(foreign))
@@ -294,13 +295,13 @@ func TestPrune_BesideAReaderOrAnotherPrune(t *testing.T) {
 			var overtaken atomic.Bool
 			repo := r.hooked(func(operation, key string) error {
 				if operation == overtakenAt && strings.HasSuffix(key, ".pack") && !overtaken.Swap(true) {
-					r.prune()
+					r.forget("deleted")
 				}
 				return nil
 			})
 			v, err := repo.Verify(r.t.Context(), "")
 			r.must(err)
-			_, err = repo.Prune(r.t.Context(), 0, false)
+			_, err = repo.PruneWith(r.t.Context(), backup.PruneOptions{Forget: only("deleted")})
 			r.must(err)
 			r.equal([]any{v.Damaged, r.verify(0).Intact, overtaken.Load()}, []any{0, 1, true})
 		})
@@ -355,17 +356,18 @@ func TestBackup_OfASourceThatWasPutBack(t *testing.T) {
 		earlier := n.Disk.AfterKill()
 		n.Start()
 		r.write("t", "b")
-		r.backup()
+		before := r.backup()
 		n.Stop()
 		n.Disk = earlier
 		n.Start()
-		for range 2 { // The log is shorter than the backup, and then it has other records.
-			r.backupWith(backup.Options{}, 1)
-			r.mentions(r.problems, "source-truncated")
-			r.write("t", "other")
-		}
-		r.restore(backup.RestoreOptions{Prefix: "r-"}, 1)
-		r.equal(r.read("r-t"), "0:a 1:b")
+		r.backupWith(backup.Options{}, 1)
+		r.mentions(r.problems, "source-truncated")
+		r.write("t", "other")
+		r.backup()
+		r.prune()
+		r.restore(backup.RestoreOptions{Prefix: "new-"}, 0)
+		r.restore(backup.RestoreOptions{Prefix: "old-", Backup: before.ID}, 0)
+		r.equal([]string{r.read("old-t"), r.read("new-t")}, []string{"0:a 1:b", "0:a 1:other"})
 	})
 }
 
@@ -423,13 +425,14 @@ func TestBackup_KeepsAnUnselectedTopicThatHasStopped(t *testing.T) {
 		r.CreateTopic("b", 1, 1)
 		r.write("a", "x")
 		r.backup()
-		r.deleteTopic("a")
-		r.CreateTopic("a", 1, 1)
-		r.backupWith(backup.Options{}, 1)
-		r.backupWith(backup.Options{Topics: only("b")}, 0)
+		r.freezeLatest("a", "source-expired")
+		r.backupWith(backup.Options{Topics: only("b")}, 1)
+		r.mentions(r.problems, "a-0 stopped", "--exclude-topics")
 		r.prune()
 		r.restore(backup.RestoreOptions{Prefix: "r-"}, 1)
 		r.equal(r.read("r-a"), "0:x")
-		r.backupWith(backup.Options{}, 1)
+		r.deleteTopic("r-a")
+		r.backupWith(backup.Options{Exclude: only("a")}, 0)
+		r.equal(r.prune().Kept, 2)
 	})
 }

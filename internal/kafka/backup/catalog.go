@@ -137,7 +137,8 @@ func anyBackup(*backupfile.Manifest) bool { return true }
 func (c *catalog) findBase(ctx context.Context, topics func(string) bool,
 ) (_ *backupfile.Manifest, skipped []error, _ error) {
 	staysUnfinished := func(t backupfile.Topic) bool {
-		return topics != nil && !topics(t.Name) && t.Name != schemalog.Topic && failedToRead(t)
+		isLeftOut := topics != nil && !topics(t.Name) && t.Name != schemalog.Topic
+		return isLeftOut && !t.Unselected && backup.JudgeTopics(nil, t).Has(backup.Stopped)
 	}
 	c.acceptsPartial = true
 	return c.findNewest(ctx, func(m *backupfile.Manifest) bool {

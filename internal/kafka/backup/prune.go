@@ -1,10 +1,8 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -22,109 +20,73 @@ type Pruned struct {
 	Bytes   int64 // of the batches that were removed
 }
 
-// pruning is one run of Prune.
-type pruning struct {
-	Pruned
-	*catalog
-	needs  *backup.Needs
-	dryRun bool
+// PruneOptions configure a prune.
+type PruneOptions struct {
+	Age    time.Duration
+	Forget func(topic string) bool // see backup.NewLastCopies
+	DryRun bool                    // only count
 }
 
-// Prune removes the backups that began more than age ago, except the latest, and all chunks that the others
-// do not need. With dryRun it only counts them.
+// pruning is one run of PruneWith.
+type pruning struct {
+	PruneOptions
+	Pruned
+	*catalog
+	needs   *backup.Needs
+	expired map[backupfile.ID]bool // finished backups that stay only if they hold a last copy
+}
+
+// Prune is PruneWith, and forgets no topic.
 func (r *Repository) Prune(ctx context.Context, age time.Duration, dryRun bool) (Pruned, error) {
+	return r.PruneWith(ctx, PruneOptions{Age: age, DryRun: dryRun})
+}
+
+// PruneWith removes the backups that began more than Age ago, and all chunks that the others do not need. It
+// keeps the latest backup, and the last whole copy of everything.
+func (r *Repository) PruneWith(ctx context.Context, o PruneOptions) (Pruned, error) {
 	// The latest backup is determined before the leases are listed. A backup whose lease comes too late for that
 	// list continues this backup or a later one, and all of those are kept.
-	latest, whole, err := r.latestForPruning(ctx)
+	latest, err := r.latestForPruning(ctx)
 	if err != nil {
 		return Pruned{}, err
 	}
-	c, err := r.readCatalog(ctx)
+	c, err := r.reportingOnce().readCatalog(ctx)
 	if err != nil {
 		return Pruned{}, err
 	}
 	c.acceptsPartial = true
-	p := &pruning{catalog: c, needs: backup.NewNeeds(c.leases, time.Now()), dryRun: dryRun}
-	if err := p.chooseBackups(ctx, latest, whole, time.Now().Add(-age)); err != nil {
+	p := &pruning{
+		PruneOptions: o, catalog: c,
+		needs: backup.NewNeeds(c.leases, time.Now()), expired: map[backupfile.ID]bool{},
+	}
+	if err := p.chooseBackups(ctx, latest); err != nil {
 		return Pruned{}, err
 	}
 	err = p.remove(ctx)
 	return p.Pruned, err
 }
 
-// latestForPruning returns the id of the newest backup that could read all selected partitions, or else of
-// the newest usable one, or else "". It also returns that of the newest that lacks nothing, which is older
-// if --topics now leaves out what could not be read.
-func (r *Repository) latestForPruning(ctx context.Context) (latest, whole backupfile.ID, _ error) {
+// latestForPruning returns the id of the newest finished backup, or "".
+func (r *Repository) latestForPruning(ctx context.Context) (backupfile.ID, error) {
 	c, err := r.readCatalog(ctx)
 	if err != nil {
-		return "", "", err
+		return "", err
 	}
 	if len(c.ids) == 0 {
-		return "", "", errNoBackup
+		return "", errNoBackup
 	}
-	var newest backupfile.ID
-	m, _, err := c.findNewest(ctx, func(m *backupfile.Manifest) bool {
-		newest = max(newest, m.ID)
-		if !slices.ContainsFunc(m.Topics, failedToRead) {
-			latest = max(latest, m.ID)
-		}
-		return !slices.ContainsFunc(m.Topics, hasUnreadPartition)
-	})
-	switch {
-	case m == nil:
-		return cmp.Or(latest, newest), "", err
-	case m.ID != latest:
-		r.noticef("backup %s is the last that could read all partitions, so it stays", m.ID)
-	case m.ID != newest:
-		r.noticef("backup %s is the last that could read all partitions, so it and the later ones stay", m.ID)
+	m, _, err := c.findNewest(ctx, anyBackup)
+	if m == nil {
+		return "", err
 	}
-	return latest, m.ID, nil
-}
-
-func hasUnreadPartition(t backupfile.Topic) bool { return slices.ContainsFunc(t.Partitions, isUnread) }
-
-// failedToRead is false if the backup has only taken the topic over from an earlier one.
-func failedToRead(t backupfile.Topic) bool { return !t.Unselected && hasUnreadPartition(t) }
-
-func (p *pruning) chooseBackups(ctx context.Context, latest, whole backupfile.ID, before time.Time) error {
-	for _, id := range p.ids {
-		m, err := p.manifest(ctx, id)
-		began := id.Time()
-		if err == nil {
-			began = m.Time
-		}
-		unfinished := errors.Is(err, ErrUnfinished)
-		expired := began.Before(before) && id < latest && id != whole
-		if err == nil && m.Partial {
-			expired = id < latest || time.Since(id.Time()) > backup.ProgressLife+backup.LeaseLife
-		}
-		switch {
-		case err != nil && !isUnusable(err):
-			return err
-		case unfinished && p.needs.Running(id):
-			p.repo.noticef("%v; it and the backup that it continues stay until it has been silent for an hour", err)
-		case (expired || unfinished) && !p.needs.Manifest(id):
-			p.Removed = append(p.Removed, id)
-		case errors.Is(err, errPruned): // Its successor may be missing from this listing.
-			return fmt.Errorf("%w by another process; run this again", err)
-		case err != nil:
-			return fmt.Errorf("%w; nothing was removed, because it is unknown what that backup needs. Repair the manifest, or delete it and take a new backup", err)
-		case m.Partial:
-			p.needs.Keep(m)
-		default:
-			p.needs.Keep(m)
-			p.Kept++
-		}
-	}
-	return nil
+	return m.ID, nil
 }
 
 // remove begins with the manifests, so that each backup that can be listed is whole at all times. It deletes
 // whole packs before it rewrites any, since the store may be full.
 func (p *pruning) remove(ctx context.Context) error {
 	for _, id := range p.Removed {
-		if p.dryRun {
+		if p.DryRun {
 			break
 		}
 		if err := p.repo.delete(ctx, id.ManifestKey()); err != nil {
@@ -141,19 +103,22 @@ func (p *pruning) remove(ctx context.Context) error {
 		return err
 	}
 	_, err = objectstore.Overlap(len(ids), parallelUploads, func(i int) error {
-		if p.dryRun || !outcomes[i].rewrite {
+		if p.DryRun || !outcomes[i].rewrite {
 			return nil
 		}
 		return p.rewrite(ctx, ids[i], &outcomes[i])
 	})
 	for _, outcome := range outcomes {
-		if outcome.fault == nil {
+		switch {
+		case outcome.fault == nil:
 			p.Bytes += outcome.freed
-		} else if errors.Is(outcome.fault, backupfile.ErrDamaged) { // Otherwise another prune has been faster.
+		case errors.Is(outcome.fault, objectstore.ErrArchived):
+			p.repo.Notice("archived packs stay until no backup refers to them, as after one with --full")
+		case errors.Is(outcome.fault, backupfile.ErrDamaged): // Otherwise another prune has been faster.
 			p.repo.problemf("%v; it is left as it is, and `kalda backup verify` tells which backups need it", outcome.fault)
 		}
 	}
-	if err != nil || p.dryRun {
+	if err != nil || p.DryRun {
 		return err
 	}
 	ended := slices.DeleteFunc(p.leases, func(l backupfile.Lease) bool { return p.needs.Running(l.Backup) })
@@ -166,7 +131,7 @@ const parallelIndexReads = 16
 type packOutcome struct {
 	freed   int64
 	rewrite bool
-	fault   error // satisfies isDamage
+	fault   error // satisfies isDamage, or is ErrArchived
 }
 
 func (p *pruning) isNeeded(id backupfile.PackID, c backupfile.Chunk) bool {
@@ -175,10 +140,10 @@ func (p *pruning) isNeeded(id backupfile.PackID, c backupfile.Chunk) bool {
 
 func (p *pruning) deleteIfUnneeded(ctx context.Context, id backupfile.PackID, outcome *packOutcome) error {
 	index := p.repo.readPack(ctx, id, p.packs, noChunks)
-	if index.err != nil && !isDamage(index.err) {
-		return index.err
-	}
-	if p.needs.Increment(id.Backup) {
+	if p.needs.Increment(id.Backup) { // Otherwise the index serves only to count the bytes.
+		if index.err != nil && !isDamage(index.err) && !errors.Is(index.err, objectstore.ErrArchived) {
+			return index.err
+		}
 		outcome.fault = index.err
 	}
 	needed := 0
@@ -190,7 +155,7 @@ func (p *pruning) deleteIfUnneeded(ctx context.Context, id backupfile.PackID, ou
 		}
 	}
 	outcome.rewrite = needed > 0 && (outcome.freed > 0 || len(p.packs[id]) > 1)
-	if needed > 0 || outcome.fault != nil || p.dryRun {
+	if needed > 0 || outcome.fault != nil || p.DryRun {
 		return nil //nolint:nilerr // The outcome reports the fault, and the other packs go on.
 	}
 	return deleteAll(ctx, p.repo, p.packs[id])

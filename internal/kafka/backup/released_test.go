@@ -19,7 +19,8 @@ func TestFormatVersion1IsRestored(t *testing.T) {
 			r.must(err)
 			r.store.Set("b/"+file.Name, object)
 		}
-		r.equal(r.verify(0).Intact, 2)
+		verified := r.verify(0)
+		r.equal([]int{verified.Intact, verified.Incomplete}, []int{1, 1})
 		result := r.restore(backup.RestoreOptions{SkipDamaged: true}, 0)
 		r.mentions(r.notices, "unfinished", "stopped-0 stopped at offset 1")
 		r.equal([]int{result.Topics, result.Aborted, r.position("t")}, []int{3, 1, 2})

@@ -56,7 +56,8 @@ func (r *Repository) retry(ctx context.Context, call func() error) error {
 		err := call()
 		_, isLocal := errors.AsType[*fs.PathError](err)
 		mayPass := !isDamage(err) && !isLocal && !errors.Is(err, context.Canceled) && time.Now().Before(deadline)
-		if err == nil || attempt >= storeAttempts && !mayPass || errors.Is(err, backupfile.ErrNewerVersion) {
+		isFinal := errors.Is(err, backupfile.ErrNewerVersion) || errors.Is(err, objectstore.ErrArchived)
+		if err == nil || isFinal || attempt >= storeAttempts && !mayPass {
 			return err
 		}
 		if !isDamage(err) && !clock.Sleep(ctx.Done(), retryPause) {

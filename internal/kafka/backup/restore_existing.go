@@ -87,28 +87,41 @@ func (r *restoreRun) compare(ctx context.Context, p *partitionRestore, c backupf
 		r.failTopic(t, fmt.Errorf("it already exists, and could not be compared with the backup: %w", err))
 		return
 	}
+	isCompacted := mirror.RetentionOf(t.name, settingsOf(t.saved)).Compacted
 	differs := mirror.CompareBatches(c.Batches, present, mirror.Comparison{
 		From: from, To: c.To, ProducerShift: mirrortag.ProducerIDShift,
-		Compacted: mirror.RetentionOf(t.name, settingsOf(t.saved)).Compacted,
+		Compacted: isCompacted,
 	})
 	if differs != nil {
 		r.refuse(t, "%v holds other records than a restore would write (%v)", partition, backup.Range{From: from, To: c.To})
 	}
+	if isCompacted {
+		if err := p.presence.Add(c.Batches, present, from); err != nil {
+			r.refuse(t, "%v could not be compared with the backup: %v", partition, err)
+		}
+	}
 	p.matched = p.matched || backup.OldestMs(present) >= 0
 }
 
-// concludeComparison accepts later records only after some that were found equal.
+// concludeComparison counts a topic as restored only if all of the backup was compared with it. It accepts
+// later records only after some that were found equal.
 func (r *restoreRun) concludeComparison(t *topicRestore) {
 	var later int64
-	matched := false
+	matched, skipped := false, false
 	for _, p := range t.partitions {
 		later += max(p.logEnd-p.goal, 0)
 		matched = matched || p.matched
+		skipped = skipped || p.skipped
+		if n := p.presence.AbsentKeys(); n > 0 {
+			r.refuse(t, "%v lacks the backup's values of %d keys", p.target.Partition, n)
+		}
 	}
 	switch {
 	case t.failed:
-	case later > 0 && !matched:
+	case (later > 0 || skipped) && !matched:
 		r.refuse(t, "none of its records is in the backup")
+	case skipped:
+		r.repo.noticef("topic %s is left unchanged; it was compared only with the undamaged part of the backup", t.name)
 	case later > 0:
 		r.repo.noticef("topic %s already holds the backup's records and %d later offsets; it is left unchanged", t.name, later)
 		r.result.Unchanged++

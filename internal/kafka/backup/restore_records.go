@@ -28,8 +28,10 @@ type partitionRestore struct {
 	logEnd int64 // on the destination
 	open   int   // transactions at logEnd
 
-	stopped bool
-	matched bool // an existing partition holds some of the backup's records
+	stopped  bool
+	matched  bool            // an existing partition holds some of the backup's records
+	skipped  bool            // the backup has lost some of its offsets
+	presence backup.Presence // of an existing compacted partition
 
 	// ended tells the goroutines that read ahead to spare the partition's chunks.
 	ended atomic.Bool
@@ -162,7 +164,7 @@ func (s *replay) skipTo(p *partitionRestore, offset int64) {
 	}
 	s.repo.noticef("%v lacks %v, with any tombstones and transaction markers among them: %v",
 		p.target.Partition, lost, cause)
-	p.next = offset
+	p.next, p.skipped = offset, true
 }
 
 func (s *replay) useChunk(ctx context.Context, p *partitionRestore, c backupfile.Chunk) {

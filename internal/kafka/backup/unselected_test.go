@@ -80,7 +80,7 @@ func TestBackup_UnselectedUnreadTopicDoesNotEndPruning(t *testing.T) {
 		time.Sleep(time.Second)
 		r.backupWith(backup.Options{}, 1)
 		for range 5 {
-			r.backupWith(backup.Options{Topics: only("b")}, 0)
+			r.backupWith(backup.Options{Topics: only("b")}, 1)
 			time.Sleep(time.Second)
 		}
 		if kept := r.prune().Kept; kept > 2 {
@@ -131,7 +131,7 @@ func TestBackup_LostPackOfAnUnselectedTopicKeepsLaterRounds(t *testing.T) {
 
 func TestBackup_LeavingOutAnUnreadableTopicGivesAGoodBackup(t *testing.T) {
 	for name, check := range map[string]func(*rig){
-		"verify":  func(r *rig) { r.verify(0); r.equal(len(r.problems), 0) },
+		"verify":  func(r *rig) { r.equal(r.verify(0), backup.Verified{Intact: 1, Incomplete: 1, LatestIsWhole: true}) },
 		"restore": func(r *rig) { r.another().restore(backup.RestoreOptions{}, 0) },
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -175,6 +175,8 @@ func (s *s3) explain(err error) error {
 		return err
 	case response.Code == minio.NoSuchKey:
 		return fmt.Errorf("%w in bucket %s", ErrNotFound, s.cfg.Bucket)
+	case response.Code == "InvalidObjectState":
+		err = fmt.Errorf("%w: %w", ErrArchived, err)
 	case response.StatusCode == http.StatusRequestedRangeNotSatisfiable:
 		err = fmt.Errorf("%w: %w", ErrTooShort, err)
 	case response.StatusCode == http.StatusForbidden, response.Code == "ExpiredToken":

@@ -10,6 +10,9 @@ import (
 // ErrNotFound is returned for a key that has no object.
 var ErrNotFound = errors.New("no such object")
 
+// ErrArchived means that an object exists, but in a storage class from which it cannot be read at once.
+var ErrArchived = errors.New("the object is archived")
+
 // ErrTooShort is returned for a range beyond the end of its object, but not for a broken connection.
 var ErrTooShort = errors.New("the object is too short")
 

@@ -4,10 +4,12 @@ import (
 	"context"
 	"slices"
 
+	corebackup "github.com/kalda/kalda/internal/core/backup"
 	"github.com/kalda/kalda/internal/format/backupfile"
 	"github.com/kalda/kalda/internal/kafka/backup"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/opt"
+	"github.com/kalda/kalda/internal/web/kafkaquery"
 )
 
 // The first line has the form in which `kalda help` and the completion find sub-commands.
@@ -24,7 +26,7 @@ const notInBackups = "A backup holds no SCRAM passwords, delegation tokens, quot
 // Backup runs `kalda backup`.
 func Backup(env *cli.Env, args []string) int {
 	flags := slices.Concat([]opt.Flag{opt.Value("to", "url", urlHelp)}, clusterFlags(), []opt.Flag{
-		opt.Value("start-over", "regex", "Copy the stopped partitions of these topics anew. Earlier backups keep the old records."),
+		opt.Value("start-over", "regex", "Expect gaps in these topics: copy them anew without an error."),
 		{Name: "full", Help: "Read everything, so that the new backup depends on no earlier one."},
 	})
 	if len(args) > 0 {
@@ -45,6 +47,7 @@ func (c *commandRun) backup(ctx context.Context) error {
 	options := backup.Options{
 		Topics: c.topicFilter("topics"), StartOver: c.topicFilter("start-over"), Full: c.Has("full"),
 		Rate: c.rate(), Timeout: c.timeout(),
+		Exclude: c.topicFilter("exclude-topics"), MirrorStatus: kafkaquery.ReadMirrorStatus,
 	}
 	repo, err := c.openRepository("to", true)
 	if err != nil {
@@ -69,8 +72,8 @@ func (c *commandRun) backup(ctx context.Context) error {
 
 // counts sum up some topics of a backup.
 type counts struct {
-	partitions, stopped, groups int
-	offsets                     int64
+	partitions, groups int
+	offsets            int64
 }
 
 func count(topics ...backupfile.Topic) (n counts) {
@@ -79,9 +82,6 @@ func count(topics ...backupfile.Topic) (n counts) {
 		for _, p := range t.Partitions {
 			n.partitions++
 			n.offsets += p.End - p.Start
-			if p.Stop != nil {
-				n.stopped++
-			}
 			for name := range p.Groups {
 				groups[name] = true
 			}
@@ -91,9 +91,22 @@ func count(topics ...backupfile.Topic) (n counts) {
 	return n
 }
 
-func (n counts) state() string {
-	if n.stopped > 0 {
-		return cli.CountOf(n.stopped, "partition") + " stopped"
+// stateOf sums up the verdict on some topics by its worst fault.
+func stateOf(stored corebackup.Coverage, topics ...backupfile.Topic) string {
+	verdict := corebackup.JudgeTopics(stored, topics...)
+	stopped := 0
+	for _, fault := range verdict {
+		if fault.Kind == corebackup.Stopped {
+			stopped++
+		}
+	}
+	switch {
+	case verdict.Has(corebackup.Lost):
+		return "damaged"
+	case stopped > 0:
+		return cli.CountOf(stopped, "partition") + " stopped"
+	case !verdict.Whole():
+		return "not whole"
 	}
 	return "complete"
 }

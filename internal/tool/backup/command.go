@@ -29,6 +29,7 @@ func clusterFlags() []opt.Flag {
 		opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to."),
 		opt.Value("command-config", "file", "Properties file for the client, such as TLS and SASL settings."),
 		opt.Value("topics", "regex", "Only the topics whose whole name matches (default: all)."),
+		opt.Value("exclude-topics", "regex", "Leave out the topics whose whole name matches."),
 		opt.Value("throttle", "bytes/s", "Maximum rate at which records are copied (default: no limit)."),
 		opt.Value("timeout", "seconds", fmt.Sprintf("How long to wait for partitions or a store that make no progress (default: %.0f).", backup.DefaultTimeout.Seconds())),
 	}

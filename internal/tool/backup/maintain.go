@@ -9,6 +9,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	corebackup "github.com/kalda/kalda/internal/core/backup"
 	"github.com/kalda/kalda/internal/format/backupfile"
 	"github.com/kalda/kalda/internal/kafka/backup"
 	"github.com/kalda/kalda/internal/tool/cli"
@@ -19,7 +20,8 @@ const (
 	aboutList   = "Lists the backups at a URL, oldest first."
 	aboutVerify = "Reads all records of the backups, and reports each partition that cannot be restored whole."
 	aboutPrune  = `Removes old backups, and the records that no other backup holds. It keeps the
-latest backup, and may run beside a new one. If it is interrupted, run it again.`
+latest backup and the last whole copy of each topic, even of a deleted one.
+It may run beside a backup. If it is interrupted, run it again.`
 )
 
 func urlFlagsAnd(more ...opt.Flag) []opt.Flag {
@@ -38,6 +40,7 @@ func verifyFlags() []opt.Flag {
 func pruneFlags() []opt.Flag {
 	return urlFlagsAnd(
 		opt.Value("older-than", "age", "REQUIRED: remove the backups that began longer ago than this, such as 30d, 12h or 90s."),
+		opt.Value("forget-topics", "regex", "Keep no old backup for the sake of these deleted, recreated or excluded topics."),
 		opt.Flag{Name: "dry-run", Help: "Print what would be removed, but change nothing."})
 }
 
@@ -55,16 +58,21 @@ func (c *commandRun) list(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	inventory := repo.NewInventory()
 	table := tabwriter.NewWriter(c.env.Out, 0, 0, 2, ' ', 0)
 	if id != "" {
 		m, err := repo.Manifest(ctx, id)
 		if err != nil {
 			return err
 		}
+		stored, err := inventory.Stored(ctx, m)
+		if err != nil {
+			return err
+		}
 		fmt.Fprintln(table, "TOPIC\tPARTITIONS\tOFFSETS\tGROUPS\tSTATE")
 		for _, t := range m.Topics {
 			n := count(t)
-			fmt.Fprintf(table, "%s\t%d\t%d\t%d\t%s\n", t.Name, n.partitions, n.offsets, n.groups, n.state())
+			fmt.Fprintf(table, "%s\t%d\t%d\t%d\t%s\n", t.Name, n.partitions, n.offsets, n.groups, stateOf(stored, t))
 		}
 		for _, omission := range m.Omissions {
 			c.notice(omission)
@@ -73,10 +81,14 @@ func (c *commandRun) list(ctx context.Context) error {
 	}
 	fmt.Fprintln(table, "BACKUP\tBEGAN\tTOPICS\tADDED\tSTATE")
 	err = repo.List(ctx, func(id backupfile.ID, m *backupfile.Manifest, err error) {
+		var stored corebackup.Coverage
+		if err == nil {
+			stored, err = inventory.Stored(ctx, m)
+		}
 		switch {
 		case err == nil:
 			fmt.Fprintf(table, "%s\t%s\t%d\t%s\t%s\n", id, m.Time.Format(time.RFC3339), len(m.Topics),
-				cli.FormatBytes(m.NewBytes), count(m.Topics...).state())
+				cli.FormatBytes(m.NewBytes), stateOf(stored, m.Topics...))
 		case errors.Is(err, backup.ErrUnfinished):
 			fmt.Fprintf(table, "%s\t-\t-\t-\tunfinished\n", id)
 		default:
@@ -101,8 +113,13 @@ func (c *commandRun) verify(ctx context.Context) error {
 		return err
 	}
 	c.printf("Verified %s: %s intact.", cli.FormatBytes(v.Bytes), cli.CountOf(v.Intact, "backup"))
-	if v.Damaged > 0 {
+	switch faulty := v.Damaged + v.Incomplete; {
+	case faulty > 0 && v.LatestIsWhole:
+		return fmt.Errorf("%s damaged or not whole. The latest is whole; --backup latest verifies only that", cli.CountOf(faulty, "earlier backup"))
+	case v.Damaged > 0:
 		return fmt.Errorf("%s damaged. New backups depend on old objects, so take the next one with --full", cli.CountOf(v.Damaged, "backup"))
+	case v.Incomplete > 0:
+		return fmt.Errorf("%s not whole", cli.CountOf(v.Incomplete, "backup"))
 	}
 	return nil
 }
@@ -124,11 +141,12 @@ func (c *commandRun) prune(ctx context.Context) error {
 	if !ok {
 		c.reject(opt.Errorf("--older-than takes days, hours or seconds, such as 30d, 12h or 90s. An age such as 6m is refused, because it could mean months."))
 	}
+	options := backup.PruneOptions{Age: age, Forget: c.topicFilter("forget-topics"), DryRun: c.Has("dry-run")}
 	repo, err := c.openExisting()
 	if err != nil {
 		return err
 	}
-	p, err := repo.Prune(ctx, age, c.Has("dry-run"))
+	p, err := repo.PruneWith(ctx, options)
 	if err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ func Restore(env *cli.Env, args []string) int {
 		{Name: "no-acls", Help: "Create no ACLs."},
 		{Name: "no-groups", Help: "Restore no groups' positions."},
 		{Name: "keep-retention", Help: "Restore retention.ms and retention.bytes even if they delete restored records at once."},
-		{Name: "skip-damaged", Help: "Leave out the offsets that the backup has lost, instead of stopping their partitions."},
+		{Name: "skip-damaged", Help: "Restore what there is of partitions that are not whole, and open their topics."},
 	})
 	return runCommand(env, args, aboutRestore, flags, (*commandRun).restore)
 }
@@ -57,6 +57,9 @@ func (c *commandRun) restoreOptions() backup.RestoreOptions {
 
 		NoGroups: c.Has("no-groups"), KeepRetention: c.Has("keep-retention"), SkipDamaged: c.Has("skip-damaged"),
 		Rate: c.rate(), Timeout: c.timeout(),
+	}
+	if selects, excludes := o.Topics, c.topicFilter("exclude-topics"); excludes != nil {
+		o.Topics = func(name string) bool { return (selects == nil || selects(name)) && !excludes(name) }
 	}
 	if c.Has("until") {
 		var ok bool

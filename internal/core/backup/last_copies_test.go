@@ -1,0 +1,77 @@
+package backup
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/kalda/kalda/internal/format/backupfile"
+)
+
+func wholeManifest() *backupfile.Manifest {
+	return &backupfile.Manifest{ACLs: make([]backupfile.ACL, 1), Topics: []backupfile.Topic{
+		{Name: "a", SettingsKnown: true, Partitions: []backupfile.Partition{{End: 5}, {Log: 1, End: 5}}},
+		{Name: "b", SettingsKnown: true, Partitions: []backupfile.Partition{{Log: 2, End: 5}}},
+		{Name: "unused", Partitions: []backupfile.Partition{{Log: 3}}},
+	}}
+}
+
+func TestLastCopies(t *testing.T) {
+	type manifest = backupfile.Manifest
+	const nothing, topicA, lastWhole = "{false []}", "{false [a]}", "{true [a]}"
+	stored := Coverage{0: {{0, 5}}, 1: {{0, 5}}, 2: {{0, 5}}}
+	for name, c := range map[string]struct {
+		change           func(later *manifest)
+		worth, forgotten string // of the backup before
+	}{
+		"expired":      {func(m *manifest) { m.Topics[0].Partitions[0].Start = 5 }, nothing, nothing},
+		"never used":   {func(m *manifest) { m.Topics = m.Topics[:2] }, nothing, nothing},
+		"ACLs deleted": {func(m *manifest) { m.ACLs = nil }, nothing, nothing},
+		"deleted":      {func(m *manifest) { m.Topics = m.Topics[1:] }, topicA, nothing},
+		"recreated":    {func(m *manifest) { m.Topics[0].ID = "new" }, topicA, nothing},
+		"rewound":      {func(m *manifest) { m.Topics[0].Partitions[1].Generation++ }, topicA, nothing},
+		"no settings":  {func(m *manifest) { m.Topics[0].SettingsKnown = false }, topicA, nothing},
+		"ACLs hidden":  {func(m *manifest) { m.Omissions = []string{backupfile.OmittedACLs} }, "{false [a b]}", "{false [b]}"},
+		"stopped":      {func(m *manifest) { m.Topics[0].Partitions[1].Stop = &backupfile.Stop{} }, lastWhole, lastWhole},
+		"lost pack":    {func(m *manifest) { m.Topics[0].Partitions[1].End = 6 }, lastWhole, lastWhole},
+		"no groups":    {func(m *manifest) { m.Topics[0].AddFault(backupfile.CauseGroups, "") }, lastWhole, "{true []}"},
+	} {
+		for forget, want := range map[string]string{"": c.worth, "a": c.forgotten} {
+			earlier, later := wholeManifest(), wholeManifest()
+			c.change(later)
+			copies := NewLastCopies(func(topic string) bool { return topic == forget })
+			copies.Add(later, stored)
+			if got := fmt.Sprint(copies.Worth(earlier, stored)); got != want {
+				t.Errorf("%s, forgetting %q: got %s, want %s", name, forget, got, want)
+			}
+			copies.Add(earlier, stored)
+			if copies.Worth(earlier, stored).Any() {
+				t.Errorf("%s: a second copy is kept", name)
+			}
+		}
+	}
+}
+
+func TestNeeds(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	needs := NewNeeds([]backupfile.Lease{
+		{Backup: "running", Base: "base", Time: now}, {Backup: "dead", Time: now.Add(-LeaseLife)},
+	}, now)
+	if !needs.Running("running") || !needs.Manifest("base") || needs.Manifest("dead") {
+		t.Error("the leases are misjudged")
+	}
+	old, young := wholeManifest(), wholeManifest()
+	old.Increments = []backupfile.Increment{{Backup: "old"}}
+	young.Increments = []backupfile.Increment{{Backup: "young"}}
+	young.Topics[0].Partitions[0] = backupfile.Partition{Start: 10, End: 15}
+	needs.KeepAlone(old)
+	needs.Keep(young)
+	if !needs.Increment("old") || !needs.Increment("young") || needs.Increment("dead") {
+		t.Error("the increments are misjudged")
+	}
+	for r, want := range map[Range]bool{{4, 6}: true, {5, 10}: false, {9, 11}: true} {
+		if needs.Chunk(backupfile.Chunk{From: r.From, To: r.To}) != want {
+			t.Errorf("%v: want %v", r, want)
+		}
+	}
+}

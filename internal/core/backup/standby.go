@@ -1,0 +1,34 @@
+package backup
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/health"
+)
+
+// JudgeStandby says what a backup lacks because its topic is itself a copy, or "" if that copy is current.
+// A copy that is merely late is no fault, since it is a whole restore point of an earlier time.
+func JudgeStandby(m *health.Mirror) (text string, isFault bool) {
+	delay, hasCaughtUp := m.Delay()
+	switch state := m.State(); {
+	case state == health.StateCurrent:
+		return "", false
+	case state == health.StateRestoring:
+		return "its own restore was unfinished", true
+	case state == health.StatePromoting:
+		return "it was a standby whose promotion was unfinished, so it may lack groups' positions", false
+	case state == health.StateUnknown:
+		return "it was a standby, and may be stale: its mirror's status could not be read, which takes Read on __kalda_mirror", false
+	case m.Status == nil:
+		return "it was a standby, and may be stale: no mirror had reported on it", false
+	case state == health.StateStopped:
+		return fmt.Sprintf("it was a standby whose mirror had stopped: %q", m.Status.Cause), true
+	case !hasCaughtUp:
+		return fmt.Sprintf("it was a standby whose first copy lacked %d offsets", m.Status.Lag), m.Status.Lag > 0
+	case state == health.StateFailing && !m.Status.Groups.IsZero():
+		delay = max(delay, m.Status.Time.Sub(m.Status.Groups))
+	}
+	delay = (delay + m.Age).Round(time.Second)
+	return fmt.Sprintf("it was a stale standby, whose mirror had last caught up %v before", delay), false
+}
