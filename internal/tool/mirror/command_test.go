@@ -110,3 +110,17 @@ func TestWarningsNameTheClusterAndAreRare(t *testing.T) {
 		}
 	})
 }
+
+func TestDryRunNamesLossesAndOmissions(t *testing.T) {
+	var out strings.Builder
+	printReport(&out, mirror.Report{DryRun: true, Topics: []mirror.TopicReport{
+		example.Topics[0],
+		{Name: "old", State: mirror.StatePromoted, Refusal: "why"},
+		{
+			Name: "moved", State: mirror.StatePromoted, Omission: "stranded",
+			Partitions: []mirror.PartitionReport{{End: 5, SourceEnd: 9}},
+		},
+	}}, noon)
+	expectTexts(t, out.String(), "a-0: offsets 3 to 6", "old is not copied: why.",
+		"moved-0: only the source has offsets 5 to 8", "This was a dry run.")
+}
