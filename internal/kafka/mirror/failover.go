@@ -152,6 +152,10 @@ func (s *session) undecided(topics []*topic) []*topic {
 // marker has taken an offset of the source. The record also keeps mirrors away, and lets a repeated command
 // give the same report.
 func (s *session) release(ctx context.Context, topics []*topic, copies sealedCopies, failover bool) error {
+	if failover {
+		s.reportTornTransactions(ctx, s.undecided(topics))
+		s.reportSkippedWork(s.undecided(topics))
+	}
 	var decisions, checkpoints, statuses []batch.Record
 	for _, t := range s.undecided(topics) {
 		done := t.promotion(copies, failover)

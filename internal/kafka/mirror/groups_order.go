@@ -29,11 +29,21 @@ func (c *copier) readGroupsBehindRecords(ctx context.Context) ([]mirror.Group, t
 			err = c.followDeletions(ctx, mirrortag.Mirroring, groups)
 		}
 		groups = c.relevantGroups(groups)
-		if len(groups) == 0 || c.awaitRecords(ctx, readAt, givenUp) {
+		if len(groups) == 0 || c.awaitRecords(ctx, c.awaitMarkers(ctx), givenUp) {
 			return groups, readAt, err
 		}
 	}
 	return nil, time.Time{}, ctx.Err()
+}
+
+// awaitMarkers returns a time by which the transactions that committed the present positions have all their
+// markers. A position can show before those, and a failover aborts results without a marker. The margin is
+// for the transactions that this user may not describe.
+func (c *copier) awaitMarkers(ctx context.Context) time.Time {
+	ctx, cancel := context.WithTimeout(ctx, maxAwaitedLag/2)
+	defer cancel()
+	source.AwaitCommits(ctx, c.from)
+	return time.Now().Add(c.Interval / 8)
 }
 
 // awaitRecords reports whether the partitions have got what the source had at a time. It ignores those that

@@ -102,6 +102,10 @@ func TestGroups_PositionsWaitForTheResults(t *testing.T) {
 			}
 			time.Sleep(2 * time.Minute)
 			expect(p, "position later", position(), want)
+			p.succeeds(mirror.Failover)
+			if !sourceIsLost {
+				p.awaitNotice("results is older than the groups' positions")
+			}
 		})
 	}
 }

@@ -154,14 +154,14 @@ func Committing(ctx context.Context, client *kgo.Client, producers []int64) map[
 }
 
 // AwaitCommits waits until the commits that are under way have all their markers, as far as Committing can
-// see them. It returns false if ctx ends first.
-func AwaitCommits(ctx context.Context, client *kgo.Client) bool {
+// see them, or until ctx ends.
+func AwaitCommits(ctx context.Context, client *kgo.Client) {
 	req := kmsg.NewPtrListTransactionsRequest()
 	req.StateFilters = []string{stateCommitting}
 	awaited := slices.Collect(maps.Keys(listCommitting(ctx, client, req)))
 	for pause := time.Millisecond; len(awaited) > 0; pause = min(2*pause, minBackoff) {
 		if !clock.Sleep(ctx.Done(), pause) {
-			return false
+			return
 		}
 		answers := Committing(ctx, client, awaited)
 		awaited = slices.DeleteFunc(awaited, func(producer int64) bool {
@@ -169,7 +169,6 @@ func AwaitCommits(ctx context.Context, client *kgo.Client) bool {
 			return found && !isCommitting
 		})
 	}
-	return true
 }
 
 func listCommitting(ctx context.Context, client *kgo.Client, req *kmsg.ListTransactionsRequest) map[int64]bool {

@@ -1,0 +1,56 @@
+package mirror
+
+import (
+	"context"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/cut"
+	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/kafka/mirror/source"
+)
+
+// markerClockSkew is by how much the source's clocks may be behind the mirror's.
+const markerClockSkew = 5 * time.Second
+
+// reportTornTransactions names the producers with a transaction that is open in some copy, or that ended
+// after the slowest copy had last caught up. Consumers may have read their commits, so those cannot be undone.
+func (s *session) reportTornTransactions(ctx context.Context, topics []*topic) {
+	partitions := partitionsOf(topics)
+	var names []mirror.Partition
+	for _, p := range partitions {
+		names = append(names, p.Partition)
+	}
+	producers, err := source.TransactionalProducers(ctx, s.to, names)
+	if err != nil {
+		s.noticef("The last transactions may be torn, and cannot be named: %v.", err)
+	}
+	wholeUntilMs := caughtUp(partitions).Add(-markerClockSkew).UnixMilli()
+	doubts := cut.Doubts{}
+	for _, p := range producers {
+		if p.OpenFrom >= 0 || p.LastMs >= wholeUntilMs {
+			doubts.Add(p.ID-mirrortag.ProducerIDShift, p.Partition, p.OpenFrom)
+		}
+	}
+	for _, line := range cut.Describe(doubts.Sorted()) {
+		s.noticef("In the copy, %s.", line)
+	}
+}
+
+// reportSkippedWork names the topics that the groups' positions have not waited for.
+func (s *session) reportSkippedWork(topics []*topic) {
+	if len(s.journal.positionsIn(topics)) == 0 {
+		return
+	}
+	var positionsAt time.Time
+	for _, t := range topics {
+		if t.groupsAt.After(positionsAt) {
+			positionsAt = t.groupsAt
+		}
+	}
+	for _, t := range topics {
+		if positionsAt.Sub(caughtUp(t.partitions)) > maxAwaitedLag {
+			s.noticef("%s is older than the groups' positions. Rewind the applications that wrote it, or they skip that work.", t.Name)
+		}
+	}
+}
