@@ -86,6 +86,7 @@ var suites = []spec{
 
 	tests("exactly-once", "test/exactlyonce", "Pipeline", java+" python3", "transactions copy each record once while the node and the clients are killed"),
 	tests("streams", "test/exactlyonce", "Streams", java, "Kafka Streams counts each word once while it and the node are killed"),
+	tests("streams-backups", "test/exactlyonce", "StreamsBackups", java, "Kafka Streams moves money during backups, and resumes exactly once from each"),
 	tests("streams-groups", "test/exactlyonce", "StreamsGroups", java, "a streams group's coordinator moves between Apache and Kalda"),
 
 	tests("failover", "test/failover", "Consumers", java+" python3 node npm", "six clients' consumers skip nothing while a broker is killed, paused, stopped or drained").
@@ -235,7 +236,7 @@ var groups = []group{
 	{"faults", "disk-faults memory-limit", ""},
 	{"canaries", "canaries-kafka canaries-zookeeper", ""},
 	// The longest come first, so that the jobs end at about the same time.
-	{"ci", "zkmode kubernetes chart clock-jumps chaos mixed mirror failover console flink spring smoke recipes security differential zk-mixed linearizability curator-tests drills containers backup backup-file behaviour manual previous-manual balancing tiered memory-cgroup avro raftkv start-scripts", ""},
+	{"ci", "zkmode kubernetes chart clock-jumps chaos mixed mirror failover console flink spring smoke recipes security differential zk-mixed linearizability curator-tests drills containers backup backup-file streams-backups behaviour manual previous-manual balancing tiered memory-cgroup avro raftkv start-scripts", ""},
 }
 
 // choose returns the suites that the names stand for, each once.
