@@ -18,6 +18,7 @@ import (
 
 	"github.com/kalda/kalda/internal/format/backupfile"
 	"github.com/kalda/kalda/internal/kafka/backup"
+	"github.com/kalda/kalda/internal/testing/clustertest"
 )
 
 const ledgerPartitions = 3
@@ -228,5 +229,26 @@ func TestTransactions_ReachATopicThatIsCreatedDuringTheBackup(t *testing.T) {
 		r.restore(backup.RestoreOptions{Prefix: "r"}, 0)
 		r.equal(r.wholeEntries("rledger"), 1)
 		r.equal(r.read("rnew"), "0:x")
+	})
+}
+
+func TestTransactions_ACommitWithoutOneOfItsMarkersIsNotWhole(t *testing.T) {
+	clustertest.Run(t, clustertest.Config{Combined: 3}, func(t *testing.T, c *clustertest.Cluster) {
+		r := &rig{Cluster: c, t: t, store: &c.Store}
+		r.CreateTopicOn("a", []int32{1})
+		r.CreateTopicOn("b", []int32{1, 2}, "min.insync.replicas=2")
+		producer := r.transactor("x", kgo.TransactionTimeout(10*time.Minute))
+		r.must(producer.BeginTransaction())
+		r.must(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "a"}, &kgo.Record{Topic: "b"}).FirstErr())
+		r.Node(2).Stop()
+		r.AwaitISR("b", 0, 1)
+		r.must(producer.EndTransaction(t.Context(), kgo.TryCommit))
+		m, err := r.repo().Backup(t.Context(), r.Client(), backup.Options{Timeout: 20 * time.Second})
+		r.must(err)
+		r.mentions(m.Topic("b").Faults, "still being committed")
+		r.mentions(r.problems, "still being committed")
+
+		r.Node(2).Launch()
+		r.equal(r.backup().Cut, backupfile.CutIdle)
 	})
 }
