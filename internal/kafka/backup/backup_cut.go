@@ -121,7 +121,8 @@ func (w *windowRun) record(o cut.Outcome) {
 	w.reportDoubts(o.Doubts)
 
 	hasStops := slices.ContainsFunc(w.copies, func(p *partitionCopy) bool { return p.entry.Stop != nil })
-	keepsOldTopics := slices.ContainsFunc(w.manifest.Topics, func(t backupfile.Topic) bool { return t.Unselected })
+	isUnselected := func(t backupfile.Topic) bool { return t.Unselected }
+	keepsOldTopics := slices.ContainsFunc(w.manifest.Topics, isUnselected)
 	switch {
 	case hasStops && len(w.transactions.topics) > 0:
 		w.omit(w.repo.Notice, "transactions that wrote to a partition after it stopped may be torn")

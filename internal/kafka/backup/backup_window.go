@@ -118,7 +118,8 @@ func (w *windowRun) findOpenTransactions(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		unstable = slices.DeleteFunc(unstable, func(p mirror.Partition) bool { return stable[p] >= w.window.End(p) })
+		isStable := func(p mirror.Partition) bool { return stable[p] >= w.window.End(p) }
+		unstable = slices.DeleteFunc(unstable, isStable)
 		producers, err := source.TransactionalProducers(ctx, w.client, unstable)
 		if err != nil && time.Since(began) < cutPatience && clock.Sleep(ctx.Done(), burstTime) {
 			continue

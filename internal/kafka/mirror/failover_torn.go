@@ -14,7 +14,7 @@ import (
 const markerClockSkew = 5 * time.Second
 
 // reportTornTransactions names the producers with a transaction that is open in some copy, or that ended
-// after the slowest copy had last caught up. Consumers may have read their commits, so those cannot be undone.
+// after the slowest copy had last caught up. Consumers may have read their commits, so those must stay.
 func (s *session) reportTornTransactions(ctx context.Context, topics []*topic) {
 	partitions := partitionsOf(topics)
 	var names []mirror.Partition

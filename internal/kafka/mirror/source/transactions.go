@@ -171,7 +171,8 @@ func AwaitCommits(ctx context.Context, client *kgo.Client) {
 	}
 }
 
-func listCommitting(ctx context.Context, client *kgo.Client, req *kmsg.ListTransactionsRequest) map[int64]bool {
+func listCommitting(ctx context.Context, client *kgo.Client, req *kmsg.ListTransactionsRequest,
+) map[int64]bool {
 	ctx, cancel := context.WithTimeout(ctx, retryPeriod)
 	defer cancel()
 	committing := map[int64]bool{}
