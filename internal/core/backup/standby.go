@@ -24,6 +24,8 @@ func JudgeStandby(m *health.Mirror) (text string, isFault bool) {
 		return "it was a standby, and may be stale: no mirror had reported on it", false
 	case state == health.StateStopped:
 		return fmt.Sprintf("it was a standby whose mirror had stopped: %q", m.Status.Cause), true
+	case m.Status.Omission != "":
+		return fmt.Sprintf("it was a standby that its mirror did not copy: %q", m.Status.Problem), !hasCaughtUp
 	case !hasCaughtUp:
 		return fmt.Sprintf("it was a standby whose first copy lacked %d offsets", m.Status.Lag), m.Status.Lag > 0
 	case state == health.StateFailing && !m.Status.Groups.IsZero():
