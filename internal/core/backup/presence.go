@@ -4,8 +4,8 @@ import (
 	"crypto/sha256"
 	"errors"
 
-	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/record"
 )
 
 // maxFollowed bounds the keys and the undecided records that a Presence remembers.
@@ -51,8 +51,11 @@ func (p *Presence) Add(saved, present []byte, from int64) error {
 		case len(p.latest)+p.undecided > maxFollowed:
 			return errTooSparse
 		case v.Control():
-			commit, _, _ := replica.Marker(v)
-			p.endTransaction(v.ProducerID(), commit)
+			marker, err := record.DecodeControlKey(r.Key)
+			if err != nil {
+				return err
+			}
+			p.endTransaction(v.ProducerID(), marker == record.ControlCommit)
 		case offset >= from:
 			sum := sha256.Sum256(r.Key)
 			p.addRecord(v, version{keySum(sum[:]), offset, !found[offset] && r.Value != nil})
@@ -61,25 +64,25 @@ func (p *Presence) Add(saved, present []byte, from int64) error {
 	})
 }
 
-func (p *Presence) addRecord(in batch.View, record version) {
-	_, isFollowed := p.latest[record.key]
+func (p *Presence) addRecord(in batch.View, next version) {
+	_, isFollowed := p.latest[next.key]
 	switch {
-	case !isFollowed && !record.absent:
+	case !isFollowed && !next.absent:
 	case !in.Transactional():
-		p.latest[record.key] = record
+		p.latest[next.key] = next
 	default:
 		if !isFollowed {
-			p.latest[record.key] = version{offset: -1}
+			p.latest[next.key] = version{offset: -1}
 		}
-		p.open[in.ProducerID()] = append(p.open[in.ProducerID()], record)
+		p.open[in.ProducerID()] = append(p.open[in.ProducerID()], next)
 		p.undecided++
 	}
 }
 
 func (p *Presence) endTransaction(producer int64, committed bool) {
-	for _, record := range p.open[producer] {
-		if committed && record.offset > p.latest[record.key].offset {
-			p.latest[record.key] = record
+	for _, next := range p.open[producer] {
+		if committed && next.offset > p.latest[next.key].offset {
+			p.latest[next.key] = next
 		}
 	}
 	p.undecided -= len(p.open[producer])
@@ -88,8 +91,8 @@ func (p *Presence) endTransaction(producer int64, committed bool) {
 
 // AbsentKeys counts the keys whose last committed value the partition lacks.
 func (p *Presence) AbsentKeys() (n int) {
-	for _, record := range p.latest {
-		if record.absent {
+	for _, next := range p.latest {
+		if next.absent {
 			n++
 		}
 	}

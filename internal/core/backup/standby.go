@@ -8,14 +8,14 @@ import (
 )
 
 // JudgeStandby says what a backup lacks because its topic is itself a copy, or "" if that copy is current.
-// A copy that is merely late is no fault, since it is a whole restore point of an earlier time.
+// A copy that is late or under way is no fault, since a healthy cluster has those. One that cannot go on is.
 func JudgeStandby(m *health.Mirror) (text string, isFault bool) {
 	delay, hasCaughtUp := m.Delay()
 	switch state := m.State(); {
 	case state == health.StateCurrent:
 		return "", false
 	case state == health.StateRestoring:
-		return "its own restore was unfinished", true
+		return "its own restore was unfinished, so it may lack records", false
 	case state == health.StatePromoting:
 		return "it was a standby whose promotion was unfinished, so it may lack groups' positions", false
 	case state == health.StateUnknown:
@@ -25,9 +25,9 @@ func JudgeStandby(m *health.Mirror) (text string, isFault bool) {
 	case state == health.StateStopped:
 		return fmt.Sprintf("it was a standby whose mirror had stopped: %q", m.Status.Cause), true
 	case m.Status.Omission != "":
-		return fmt.Sprintf("it was a standby that its mirror did not copy: %q", m.Status.Problem), !hasCaughtUp
+		return fmt.Sprintf("it was a standby that its mirror did not copy: %q", m.Status.Problem), true
 	case !hasCaughtUp:
-		return fmt.Sprintf("it was a standby whose first copy lacked %d offsets", m.Status.Lag), m.Status.Lag > 0
+		return fmt.Sprintf("it was a standby whose first copy lacked %d offsets", m.Status.Lag), false
 	case state == health.StateFailing && !m.Status.Groups.IsZero():
 		delay = max(delay, m.Status.Time.Sub(m.Status.Groups))
 	}

@@ -247,8 +247,8 @@ func (b *backupRun) reportVerdict() {
 			remedy = "It stays so until --topics selects it, or --exclude-topics drops it"
 		}
 		for _, fault := range backup.JudgeTopics(nil, t) {
-			isReported := slices.ContainsFunc(b.problems, func(s string) bool { return strings.HasSuffix(fault.Text, s) })
-			if !isReported {
+			saysTheSame := func(problem string) bool { return strings.HasSuffix(fault.Text, problem) }
+			if !slices.ContainsFunc(b.problems, saysTheSame) {
 				b.repo.problemf("%s. %s", fault.Text, remedy)
 			}
 		}

@@ -207,7 +207,7 @@ func (c *copying) end(p *partitionCopy) {
 // onStop copies a partition anew if the cluster no longer continues the copy. That is a gap, unless it loses
 // nothing that the backups were to hold. A compacted partition holds its whole state at all times.
 //
-// A topic that is recreated during a round is left to the next one, since its partitions and settings are new.
+// A topic that is recreated during a round is left to the next, since its partitions and settings are new.
 func (c *copying) onStop(p *partitionCopy, stop *mirror.Stop) {
 	isRewound := reusesOffsets(stop.Cause) && stop.Cause != mirror.CauseRecreated
 	canStartAnew := isRewound || stop.Cause.Acceptable()

@@ -118,7 +118,8 @@ func (b *backupRun) describeTopics(ctx context.Context, cluster source.Cluster,
 		return nil, nil, errors.New("--topics matches no topic that this user may see; it must match the whole name")
 	}
 	isExcluded := func(t mirror.Topic) bool { return isUserTopic(t) && b.excludes(t.Name) }
-	if b.Topics == nil && !slices.ContainsFunc(topics, isUserTopic) && slices.ContainsFunc(cluster.Topics, isExcluded) {
+	isEmpty := !slices.ContainsFunc(topics, isUserTopic)
+	if b.Topics == nil && isEmpty && slices.ContainsFunc(cluster.Topics, isExcluded) {
 		return nil, nil, errors.New("--exclude-topics leaves no topic")
 	}
 	b.keepHidden(ctx, cluster)

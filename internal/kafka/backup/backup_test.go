@@ -431,7 +431,6 @@ func TestBackup_KeepsAnUnselectedTopicThatHasStopped(t *testing.T) {
 		r.prune()
 		r.restore(backup.RestoreOptions{Prefix: "r-"}, 1)
 		r.equal(r.read("r-a"), "0:x")
-		r.deleteTopic("r-a")
 		r.backupWith(backup.Options{Exclude: only("a")}, 0)
 		r.equal(r.prune().Kept, 2)
 	})

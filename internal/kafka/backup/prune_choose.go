@@ -91,7 +91,8 @@ func (p *pruning) chooseBackups(ctx context.Context, latest backupfile.ID) error
 
 // visit reads manifests one at a time, since all of them may not fit in memory. It passes over the expired
 // ones that another prune has removed meanwhile.
-func (p *pruning) visit(ctx context.Context, ids []backupfile.ID, use func(*backupfile.Manifest) error) error {
+func (p *pruning) visit(ctx context.Context, ids []backupfile.ID, use func(*backupfile.Manifest) error,
+) error {
 	for _, id := range ids {
 		m, err := p.manifest(ctx, id)
 		if errors.Is(err, errPruned) && p.expired[id] {

@@ -162,7 +162,7 @@ func TestRestore_DamageStopsOnlyItsPartitions(t *testing.T) {
 			r.equal(r.read("s-t"), "0:a 2:c")
 
 			r.store.Set(key, intact)
-			r.backupWith(backup.Options{Exclude: only("r-t")}, 0) // A later backup does not keep the restore from resuming.
+			r.backup() // A later backup does not keep the restore from resuming.
 			r.restore(backup.RestoreOptions{Prefix: "r-"}, 0)
 			r.equal(r.read("r-t"), r.read("t"))
 		})

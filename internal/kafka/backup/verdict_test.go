@@ -76,8 +76,8 @@ func TestVerdict_AllCommandsAgree(t *testing.T) {
 				r.equal(r.forget("t").Kept, 2)
 				r.equal(r.restore(backup.RestoreOptions{Prefix: "r-"}, 1).Topics, 0)
 
-				r.backupWith(backup.Options{}, 1)
-				r.mentions(r.problems, "r-t", "restore was unfinished")
+				r.backup()
+				r.mentions(r.notices, "r-t", "restore was unfinished")
 				c.accept.Prefix = "r-"
 				r.equal(r.restore(c.accept, 0).Topics, 1)
 				r.backup()

@@ -25,8 +25,8 @@ type verification struct {
 	*survey
 }
 
-// Verify reads all that a restore of a backup would, or of all backups if id is empty. Each fault of a verdict
-// is a Problem.
+// Verify reads all that a restore of a backup would, or of all backups if id is empty. Each fault of a
+// verdict is a Problem.
 func (r *Repository) Verify(ctx context.Context, id backupfile.ID) (Verified, error) {
 	c, err := r.readCatalog(ctx)
 	if err != nil {
