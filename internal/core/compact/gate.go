@@ -18,6 +18,8 @@ type Gate struct {
 	// OtherReplicasCleaned returns the offset up to which all other replicas are compacted. It is called at most
 	// once, and only if a horizon has passed.
 	OtherReplicasCleaned func() batch.Offset
+	// PurgedEnd is the offset after the last tombstone or marker that the gate has let go, or 0.
+	PurgedEnd batch.Offset
 
 	asked         bool
 	others        batch.Offset
@@ -44,6 +46,7 @@ func (g *Gate) mayRemoveTombstone(o batch.Offset) bool {
 		g.pastTombstone = o + 1
 		return false
 	}
+	g.PurgedEnd = max(g.PurgedEnd, o+1)
 	return true
 }
 
@@ -59,6 +62,7 @@ func (g *Gate) mayRemoveMarker(o batch.Offset) bool {
 		g.keptMarker = true
 		return false
 	}
+	g.PurgedEnd = max(g.PurgedEnd, o+1)
 	return true
 }
 

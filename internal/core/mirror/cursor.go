@@ -34,11 +34,15 @@ type Cursor struct {
 	// FirstCopy passes over deleted records until the copy has caught up. It begins with the very records that
 	// expire next, and would lack them just the same had it begun later.
 	FirstCopy bool
+	// Audited means that the driver runs an Audit for a Position that is Unverified.
+	Audited bool
 
 	position  Position
 	copyEnd   int64
 	acceptGap bool
 	phase     cursorPhase
+	filling   bool // see isFilling
+	watch     watch
 
 	leaderEpoch             int32
 	logStart, highWatermark int64 // as the current leader has reported them; -1 if it has not
@@ -58,6 +62,10 @@ func NewCursor(at Position, retention Retention, copyEnd int64, acceptGap bool) 
 	c := &Cursor{
 		Retention: retention, position: at, copyEnd: copyEnd, acceptGap: acceptGap,
 		leaderEpoch: -1, logStart: -1, highWatermark: -1, deliveredLogStart: -1,
+		filling: at.CaughtUpMs == 0,
+	}
+	if acceptGap {
+		c.position.Unverified = 0
 	}
 	if at.Last.End > 0 {
 		c.leaderEpoch = at.Last.LeaderEpoch
@@ -118,6 +126,9 @@ func (c *Cursor) OnLeader(epoch int32, nowMs int64) error {
 		return fmt.Errorf("the source names a leader of epoch %d, but has had epoch %d", epoch, c.leaderEpoch)
 	}
 	c.staleLeaderSinceMs = 0
+	if epoch != c.leaderEpoch || c.watch.sinceMs == 0 { // Replicas compact independently.
+		c.watch = newWatch(c.Retention, nowMs)
+	}
 	c.leaderEpoch = epoch
 	c.phase = checkingBounds
 	c.highWatermark = -1

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/kalda/kalda/internal/format/batch"
 )
@@ -29,6 +28,9 @@ type Response struct {
 	// Exhaustive means that the broker would have returned a batch if it had one: the whole response was empty,
 	// no quota applied, and the offset is not in remote storage.
 	Exhaustive bool
+	// PurgedEnd, if the leader has told it after this response, is an offset from which no tombstone or marker
+	// has expired.
+	PurgedEnd *int64
 }
 
 // Step is what a response adds to the copy. Offsets between From and the new position that no batch covers
@@ -46,7 +48,8 @@ type batchRun struct {
 	batches     []byte
 	last        batch.View
 	start, end  int64 // without batches, both are the offset up to which the source has none
-	firstAbsent int64 // the first offset to copy whose record compaction may have removed, or -1
+	firstAbsent int64 // the first offset whose record compaction may have removed, or -1
+	absentEnd   int64 // the offset after the last such one
 }
 
 // OnFetch advances the position over a response to a fetch at FetchOffset.
@@ -77,7 +80,7 @@ func (c *Cursor) OnFetch(r Response) (Step, error) {
 	}
 	skipped, stop := c.checkExpiry(run)
 	if stop == nil {
-		stop = c.checkCompaction(run, r.ReceivedMs)
+		stop = c.checkCompaction(run, r)
 	}
 	if stop != nil {
 		return Step{}, stop
@@ -163,10 +166,14 @@ func (c *Cursor) nextRun(batches []byte, gapEnd int64) (batchRun, error) {
 	offset := c.position.Offset
 	run := batchRun{start: max(offset, gapEnd), end: max(offset, gapEnd), firstAbsent: -1}
 	noteAbsent := func(from, to int64) {
-		from = max(from, c.copyEnd, c.logStart)
-		if run.firstAbsent < 0 && from < to {
+		from = max(from, c.logStart)
+		if from >= to {
+			return
+		}
+		if run.firstAbsent < 0 {
 			run.firstAbsent = from
 		}
+		run.absentEnd = to
 	}
 	noteAbsent(offset, gapEnd)
 	for rest := batches; len(rest) > 0; {
@@ -210,20 +217,6 @@ func (c *Cursor) checkExpiry(run batchRun) (skipped int64, stop *Stop) {
 		c.copied(), c.copied()+skipped-1)
 }
 
-// checkCompaction stops a copy that may hold a record whose tombstone or marker the source no longer has.
-func (c *Cursor) checkCompaction(run batchRun, nowMs int64) *Stop {
-	holdsRecords := c.position.Last.End > 0 || c.copied() > c.logStart
-	if !c.Retention.Compacted || c.acceptGap || !holdsRecords || run.firstAbsent < 0 {
-		return nil
-	}
-	behindMs := nowMs - cmp.Or(c.ahead.lastBelow(run.firstAbsent), c.position.CaughtUpMs, nowMs)
-	if behindMs <= c.Retention.DeleteRetentionMs {
-		return nil
-	}
-	return Stopf(CauseCompacted, "the copy is %v behind, which is more than delete.retention.ms (%d), and compaction has removed records from offset %d on: tombstones or transaction markers may be missing",
-		time.Duration(behindMs)*time.Millisecond, c.Retention.DeleteRetentionMs, run.firstAbsent)
-}
-
 func (c *Cursor) advance(run batchRun, sentMs int64) {
 	if run.end > c.position.Offset || !c.Behind() {
 		c.damagedReads = 0
@@ -240,6 +233,11 @@ func (c *Cursor) advance(run batchRun, sentMs int64) {
 func (c *Cursor) noteWatermark(sentMs int64) {
 	if c.highWatermark < c.copied() {
 		return // A new leader has not yet learned what is committed.
+	}
+	c.filling = c.filling || c.FirstCopy
+	if c.highWatermark == c.position.Offset {
+		c.filling = false
+		c.watch = newWatch(c.Retention, sentMs)
 	}
 	c.ahead.add(c.highWatermark, sentMs)
 	if atMs := c.ahead.lastBelow(c.position.Offset); atMs != 0 {

@@ -18,6 +18,7 @@ type modelLog struct {
 	epoch      int32
 	nowMs      int64
 	written    int
+	purgedEnd  *int64 // nil for Apache Kafka
 }
 
 func newModelLog(sizes ...int) *modelLog {
@@ -70,6 +71,7 @@ func (l *modelLog) response(offset int64, batches int) Response {
 			batches--
 		}
 	}
+	r.PurgedEnd = l.purgedEnd
 	r.Exhaustive = len(r.Batches) == 0 && batches > 0
 	r.Batches, r.Damage = VerifyFetched(r.Batches)
 	return r
@@ -84,6 +86,9 @@ func (l *modelLog) fetch(c *Cursor, batches int) (Step, error) {
 		if err := c.OnBounds(Bounds{LogStart: l.start, LogEnd: l.end, EpochEnd: -1}, l.nowMs); err != nil {
 			return Step{}, err
 		}
+	}
+	for atMs := c.watch.lastMs; atMs < l.nowMs && c.NeedsSettings(); atMs += 2000 {
+		c.OnSettings(c.Retention, atMs)
 	}
 	return c.OnFetch(l.response(c.FetchOffset(), batches))
 }
@@ -162,6 +167,7 @@ func TestCursorResumes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newModelLog(3, 3, 3, 3)
+			l.purgedEnd = new(int64)
 			retention := compactedHourly
 			retention.Purged = test.purged
 			c := NewCursor(Position{}, retention, 0, false)

@@ -70,6 +70,8 @@ type Position struct {
 	// CaughtUpMs is a time, in Unix milliseconds, at which the source's high watermark was at most Offset. Until
 	// a first copy has caught up, it is the time of its start.
 	CaughtUpMs int64 `json:"caughtUpMs,omitzero"`
+	// Unverified is the end of the last gap that may have held a tombstone or a marker, until an Audit; or 0.
+	Unverified int64 `json:"unverified,omitzero"`
 }
 
 // BatchID identifies a batch as the source holds it.

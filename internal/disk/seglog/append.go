@@ -154,6 +154,9 @@ func (l *Log) indexBatches(s *segment, batches []byte, pos int64) {
 		h, _ := segscan.ParseHeader(batches, pos, pos+int64(len(batches))) // analyzeBatches accepted it.
 		s.indexBatch(&h, interval)
 		l.epochs.assign(h.Epoch, h.Base)
+		if isEmptyBatch(&h) {
+			l.emptyEnd.Store(int64(h.Last + 1))
+		}
 		pos += h.Size
 		batches = batches[h.Size:]
 	}

@@ -80,6 +80,7 @@ type Log struct {
 	loaded              atomic.Bool               // The files have been read; see ensureLoaded.
 	activeRewrite       atomic.Pointer[Rewriting] // at most one, because rewrites share file names
 	holes               holeSet
+	emptyEnd            atomic.Int64 // the end of the last empty batch that was appended since the load
 	truncations         atomic.Int64 // how often the end was lowered or reset
 
 	queued      atomic.Bool               // The log is in its directory's checkpointQueue.

@@ -14,15 +14,15 @@ import (
 // batches remain, the slice holds the last of them, so that the consumer's position advances.
 //
 // The slice also ends before what endBeforeUnreadable finds. That check reads every header, and is skipped
-// for batches that this process has appended to an ordinary log, which most fetches ask for.
+// for batches that this process has appended after its last empty one, which most fetches ask for.
 func (l *Log) ReadForConsumer(from, bound batch.Offset, maxBytes int, minOne bool) (Slice, error) {
-	mayHaveFillers := l.cfg.Load().mayCopyCompactedLog()
+	mayHaveFillers := int64(from) < l.emptyEnd.Load()
 	s, err := l.Read(from, bound, maxBytes, minOne)
 	for err == nil && s.length > 0 {
 		epochs := l.epochsStartingIn(from, bound)
 		// Skip the header scan if the first batch has records (a batch without records has the size of a header)
 		// and no epoch starts in the range. firstBatchSize is 0 (unknown) only for a recent append, which was
-		// located in memory. In an ordinary log, such a batch is assumed to have records, to avoid a disk read.
+		// located in memory. After the last empty batch, it is known to have records without a disk read.
 		mayBeginEmpty := s.firstBatchSize == batch.HeaderSize || s.firstBatchSize == 0 && mayHaveFillers
 		if !mayBeginEmpty && len(epochs) == 0 {
 			break
@@ -59,10 +59,6 @@ func (s *Slice) predatesLoad() bool {
 	ring := s.seg.recentAppends.Load()
 	return ring == nil || s.pos < ring.firstPos
 }
-
-// mayCopyCompactedLog reports whether a mirror may have appended many empty batches. Its copy of a compacted
-// topic is compacted too, or is kept for ever if the source hides its settings.
-func (c *Config) mayCopyCompactedLog() bool { return c.Compact || c.RetentionMs < 0 }
 
 func isEmptyBatch(h *segscan.Header) bool { return h.Size == batch.HeaderSize && h.Magic == 2 }
 

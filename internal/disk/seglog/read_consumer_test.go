@@ -96,7 +96,6 @@ func TestReadForConsumerAmongTheFillersOfAMirror(t *testing.T) {
 		"Rff":     {"R", "f"},
 	} {
 		spec := Spec{Topic: "t", ID: testID, Config: DefaultConfig()}
-		spec.Config.Compact = true
 		l, err := openDir(t, vfs.NewMem()).Open(spec)
 		noErrors(t, err)
 		for _, kind := range layout {

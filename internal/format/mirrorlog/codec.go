@@ -74,13 +74,17 @@ func (c Checkpoint) Encode() []byte {
 	b = kbin.AppendUint32(b, c.Last.ContentSum)
 	b = kbin.AppendVarlong(b, c.CaughtUpMs)
 	b = kbin.AppendBool(b, c.FirstCopy)
-	return kbin.AppendVarlong(b, c.SourceEnd)
+	b = kbin.AppendVarlong(b, c.SourceEnd)
+	if c.Unverified != 0 {
+		b = kbin.AppendVarlong(b, c.Unverified)
+	}
+	return b
 }
 
 // DecodeCheckpoint decodes a value of KindCheckpoint.
 func DecodeCheckpoint(value []byte) (Checkpoint, error) {
 	return decode(value, func(r *kbin.Reader) Checkpoint {
-		return Checkpoint{
+		c := Checkpoint{
 			TopicID: r.Uuid(), Offset: r.Varlong(),
 			Last: Batch{
 				End: r.Varlong(), LeaderEpoch: r.Varint(), Records: r.Varint(),
@@ -88,6 +92,10 @@ func DecodeCheckpoint(value []byte) (Checkpoint, error) {
 			},
 			CaughtUpMs: r.Varlong(), FirstCopy: r.Bool(), SourceEnd: r.Varlong(),
 		}
+		if len(r.Src) > 0 {
+			c.Unverified = r.Varlong()
+		}
+		return c
 	})
 }
 

@@ -75,6 +75,7 @@ type Checkpoint struct {
 	CaughtUpMs int64 // when the copy last caught up, or else when it began
 	FirstCopy  bool  // it has never caught up
 	SourceEnd  int64 // the source's high watermark when it was last seen, or -1
+	Unverified int64 // the end of the last gap that awaits an audit, or 0; absent before 0.5.0
 }
 
 // Batch identifies the last copied batch, as the source holds it.

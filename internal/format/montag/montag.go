@@ -20,6 +20,9 @@ const (
 	// RemoteTier belongs to DescribeLogDirs, and is empty at the top level of the request. In the response, the
 	// partitions of tiered topics have a Tiers.
 	RemoteTier = 0x4b05
+	// PurgedEnd belongs to a partition of ListOffsets and is empty in the request. The response has an offset
+	// from which the leader has let no tombstone or transaction marker expire.
+	PurgedEnd = 0x4b0e
 	// Health belongs to the top level of DescribeLogDirs on a broker, and of DescribeQuorum on a controller,
 	// which then answers nothing else. It holds a healthquery.Question or Answer as JSON.
 	Health = 0x4b10

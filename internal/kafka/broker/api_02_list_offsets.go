@@ -49,6 +49,7 @@ func (b *Broker) serveListOffsets(r *wire.Request, req *kmsg.ListOffsetsRequest)
 			p.ErrorCode = int16(code)
 			b.addRecordTimestamps(r, t.Topic, query, &p)
 			b.addCompactionProgress(t.Topic, query, &p)
+			b.addPurgedEnd(t.Topic, query, &p)
 			out.Partitions = append(out.Partitions, p)
 		}
 		resp.Topics = append(resp.Topics, out)

@@ -86,3 +86,17 @@ func (b *Broker) addCompactionProgress(
 		montag.SetProgress(&out.UnknownTags, progress)
 	}
 }
+
+// addPurgedEnd answers the tag montag.PurgedEnd, which mirrors and backups send.
+func (b *Broker) addPurgedEnd(
+	topic string, query *kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition,
+) {
+	if _, asked := montag.Get(&query.UnknownTags, montag.PurgedEnd); !asked || out.ErrorCode != 0 {
+		return
+	}
+	p, code := b.replicaAtEpoch(topic, query.Partition, query.CurrentLeaderEpoch, true)
+	out.ErrorCode = int16(code)
+	if code == kerr.None {
+		montag.Set(&out.UnknownTags, montag.PurgedEnd, []int64{int64(p.PurgedEnd())})
+	}
+}

@@ -340,6 +340,7 @@ func (r *round) rewriteGroup(i, n int, legacyHorizon int64) error {
 			return r.errorOrChanged(i, err)
 		}
 	}
+	r.p.RaisePurgedEnd(r.filter.Gate.PurgedEnd)
 	return w.Finish()
 }
 

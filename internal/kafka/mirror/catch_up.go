@@ -45,14 +45,14 @@ func (c *copier) catchUp(ctx context.Context) (sourceEnds, error) {
 		if len(left.names) == 0 {
 			return ends, nil
 		}
-		if left.offsets != before.offsets || len(left.names) != len(before.names) {
+		if left.offsets != before.offsets || left.audited != before.audited || len(left.names) != len(before.names) {
 			before, progressAt = left, time.Now()
 		}
 		if left.refusal != nil {
 			return nil, left.refusal
 		}
 		if time.Since(progressAt) >= c.patience {
-			why := c.problems.describe(followTopics, copyRecords, readSourceEnds)
+			why := c.problems.describe(followTopics, copyRecords, readSourceEnds, auditCopies)
 			return nil, fmt.Errorf("no progress for %s in %s: %s", c.patience, abbreviate(left.names),
 				cmp.Or(why, "a broker does not answer"))
 		}
@@ -71,6 +71,7 @@ func (c *copier) catchUp(ctx context.Context) (sourceEnds, error) {
 type backlog struct {
 	names      []string // of topics and partitions
 	offsets    int64
+	audited    int64 // bytes
 	withoutEnd []mirror.Partition
 	refusal    error // set if each of them waits for the operator
 }
@@ -101,10 +102,11 @@ func (c *copier) backlogOf(topics []string, ends sourceEnds) (left backlog) {
 				p.sourceEnd = max(p.sourceEnd, end.HighWatermark)
 			}
 			missing := max(end.HighWatermark, min(p.firstEnd, p.end)) - p.position.Offset
-			if p.stop != nil || known && p.confirmed && missing <= 0 {
+			if p.stop != nil || known && p.confirmed && missing <= 0 && p.position.Unverified == 0 {
 				continue
 			}
 			add(p.Partition.String(), p.err)
+			left.audited += p.auditedBytes
 			left.offsets += max(missing, 0)
 			if !known && !errors.Is(t.err, errAbsent) {
 				left.withoutEnd = append(left.withoutEnd, p.Partition)

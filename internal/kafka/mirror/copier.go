@@ -99,6 +99,7 @@ func (c *copier) run(ctx context.Context, during func() error) (err error) {
 		})
 		_ = c.resume(ctx) // The journal's stops are checked before they count. The loop reports failures.
 		loops.Go(func() { c.repeat(running, copyRecords, c.wakeResume, c.resume) })
+		loops.Go(func() { c.repeat(running, auditCopies, nil, c.auditAll) })
 		err = during()
 	}
 	stop()

@@ -54,6 +54,7 @@ func Failover(ctx context.Context, config Config) (Report, error) {
 			}
 		}
 	}
+	s.noteUnverified(topics)
 	if err := s.prepareDestination(ctx); err != nil {
 		return Report{}, err
 	}

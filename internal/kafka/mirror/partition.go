@@ -44,6 +44,8 @@ type partition struct {
 	logStart  int64 // of the copy
 	sourceEnd int64 // -1 if it is unknown
 
+	auditedBytes int64 // the most that an attempt at the pending audit has read
+
 	stop        *mirror.Stop
 	stopUnsaved bool // The journal does not yet know of the stop, or of its end.
 	acceptGap   bool
@@ -70,13 +72,16 @@ func (t *topic) loadPartitions(j *journal, count int32) []*partition {
 }
 
 func positionOf(c mirrorlog.Checkpoint) mirror.Position {
-	return mirror.Position{Offset: c.Offset, Last: mirror.BatchID(c.Last), CaughtUpMs: c.CaughtUpMs}
+	return mirror.Position{
+		Offset: c.Offset, Last: mirror.BatchID(c.Last), CaughtUpMs: c.CaughtUpMs, Unverified: c.Unverified,
+	}
 }
 
 func (p *partition) checkpoint() mirrorlog.Checkpoint {
 	return mirrorlog.Checkpoint{
 		TopicID: p.topic.ID, Offset: p.position.Offset, Last: mirrorlog.Batch(p.position.Last),
 		CaughtUpMs: p.position.CaughtUpMs, FirstCopy: p.firstCopy, SourceEnd: p.sourceEnd,
+		Unverified: p.position.Unverified,
 	}
 }
 

@@ -110,7 +110,7 @@ func (c *copier) assign(p *partition, found destination.Result) source.Assignmen
 	return source.Assignment{
 		Partition: p.Partition, TopicID: p.Source.TopicID, Settings: p.topic.settings,
 		Position: p.position, CopyEnd: found.End, AcceptGap: p.acceptGap,
-		FirstCopy: p.firstCopy && saved.FirstCopy,
+		FirstCopy: p.firstCopy && saved.FirstCopy, Audited: true,
 	}
 }
 

@@ -37,6 +37,7 @@ type Partition struct {
 	endAfterDoubt atomic.Int64  // the end of the log when the doubt was last lowered
 	savedStart    atomic.Int64  // a LeaderStart that is known to be durable; see ExpiredLocally
 	lowestRead    atomic.Int64  // see TrackLowestRead; the offset plus one, or 0
+	purgedEnd     atomic.Int64  // see PurgedEnd
 	memberBehind  atomic.Bool   // see RoleAndISRMemberBehind
 	retriesSync   atomic.Bool   // see retrySync
 	remoteVersion atomic.Uint64

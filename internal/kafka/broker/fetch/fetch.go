@@ -572,6 +572,10 @@ func (q *fetch) readSlice(f *fetchPartition, from batch.Offset, limit int, minOn
 	case justAppended != nil:
 	case q.replicaID == -1:
 		s, err = p.Log().ReadForConsumer(from, f.bound, max(limit, 0), minOne)
+		if err == nil && q.withholdsEmptyTail(f, &s) {
+			s.Release()
+			return
+		}
 	default:
 		s, err = p.Log().Read(from, f.bound, max(limit, 0), minOne)
 	}

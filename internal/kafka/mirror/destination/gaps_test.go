@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/testing/clustertest"
@@ -174,5 +175,23 @@ func TestShareGroupPassesGaps(t *testing.T) {
 			consumer.PollFetches(ctx).EachRecord(func(r *kgo.Record) { offsets = append(offsets, r.Offset) })
 		}
 		f.prints(offsets, "[3 10 5000000000]")
+	})
+}
+
+func TestEmptyTailIsWithheldOnlyFromKafkaGo(t *testing.T) {
+	run(t, oneBroker, func(_ *testing.T, f *fixture) {
+		f.create()
+		f.is(f.try(Append{Batches: plain(0, "a"), FillTo: 10}).Err, nil)
+		broker := f.Client(kgo.MaxVersions(kversion.V2_1_0())).Broker(1)
+		for responseLimit, want := range map[int32]string{1000: "0", 2000: "61"} {
+			p := kmsg.NewFetchRequestTopicPartition()
+			p.FetchOffset, p.PartitionMaxBytes = 1, 1000
+			req := kmsg.NewPtrFetchRequest()
+			req.ReplicaID, req.MaxBytes = -1, responseLimit
+			req.Topics = []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+			resp, err := req.RequestWith(f.ctx, broker)
+			f.is(err, nil)
+			f.prints(len(resp.Topics[0].Partitions[0].RecordBatches), want)
+		}
 	})
 }

@@ -13,12 +13,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/montag"
 )
 
 // offsetKind selects what ListOffsets returns.
 type offsetKind struct {
 	timestamp int64
 	isolation int8
+	purgedEnd bool // Also ask for montag.PurgedEnd.
 }
 
 var (
@@ -26,6 +28,8 @@ var (
 	highWatermarkOffset = offsetKind{timestamp: -1}
 	lastStableOffset    = offsetKind{timestamp: -1, isolation: 1}
 	localStartOffset    = offsetKind{timestamp: -4} // KIP-405
+
+	logStartAndPurgedEnd = offsetKind{timestamp: -2, purgedEnd: true}
 )
 
 // localStartSince is the first version of ListOffsets that knows localStartOffset.
@@ -47,6 +51,7 @@ type offsetAnswers struct {
 	err        error
 	version    int16
 	partitions map[mirror.Partition]offsetAnswer
+	purgedEnds map[mirror.Partition]*int64
 }
 
 type offsetAnswer struct {
@@ -76,9 +81,13 @@ func (b broker) listOffsets(ctx context.Context, queries []query, kind offsetKin
 	for name, partitions := range byTopic(queries) {
 		topic := kmsg.ListOffsetsRequestTopic{Topic: name}
 		for _, q := range partitions {
-			topic.Partitions = append(topic.Partitions, kmsg.ListOffsetsRequestTopicPartition{
+			asked := kmsg.ListOffsetsRequestTopicPartition{
 				Partition: q.name.Index, CurrentLeaderEpoch: q.leaderEpoch, Timestamp: kind.timestamp,
-			})
+			}
+			if kind.purgedEnd {
+				montag.Set(&asked.UnknownTags, montag.PurgedEnd, nil)
+			}
+			topic.Partitions = append(topic.Partitions, asked)
 		}
 		req.Topics = append(req.Topics, topic)
 	}
@@ -87,12 +96,17 @@ func (b broker) listOffsets(ctx context.Context, queries []query, kind offsetKin
 		return offsetAnswers{err: err}
 	}
 	answers := map[mirror.Partition]offsetAnswer{}
+	purgedEnds := map[mirror.Partition]*int64{}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			answers[mirror.Partition{Topic: t.Topic, Index: p.Partition}] = offsetAnswer{p.Offset, p.ErrorCode}
+			name := mirror.Partition{Topic: t.Topic, Index: p.Partition}
+			answers[name] = offsetAnswer{p.Offset, p.ErrorCode}
+			if values, _ := montag.Get(&p.UnknownTags, montag.PurgedEnd); len(values) > 0 {
+				purgedEnds[name] = &values[0]
+			}
 		}
 	}
-	return offsetAnswers{version: resp.Version, partitions: answers}
+	return offsetAnswers{version: resp.Version, partitions: answers, purgedEnds: purgedEnds}
 }
 
 // epochEnds asks where an epoch of each partition ends. The leader's own epoch ends at the end of its log.

@@ -48,15 +48,16 @@ func Describe(ctx context.Context, client *kgo.Client) (Cluster, error) {
 }
 
 // Settings returns the settings of topics. Those that the client may not describe are present, but not Known.
-// Beside an error, it returns the topics that succeeded.
-func Settings(ctx context.Context, client *kgo.Client, topics []string) (map[string]mirror.Settings, error) {
+// Beside an error, it returns the topics that succeeded. Without keys, it asks for all.
+func Settings(ctx context.Context, client *kgo.Client, topics []string, keys ...string,
+) (map[string]mirror.Settings, error) {
 	all := make(map[string]mirror.Settings, len(topics))
 	err := retryBriefly(ctx, func() (failure error) {
 		var missing []kmsg.DescribeConfigsRequestResource
 		for _, topic := range topics {
 			if _, ok := all[topic]; !ok {
 				missing = append(missing, kmsg.DescribeConfigsRequestResource{
-					ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic,
+					ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: keys,
 				})
 			}
 		}

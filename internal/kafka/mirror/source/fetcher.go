@@ -45,9 +45,10 @@ type fetcher struct {
 	limit        int       // the most bytes to ask for
 
 	// Only its goroutine uses these.
-	session   session
-	claims    []claim // a buffer for plan
-	starvedAt time.Time
+	session         session
+	claims          []claim // a buffer for plan
+	starvedAt       time.Time
+	lacksPurgedEnds bool // The broker does not know that extension.
 }
 
 // claim is a partition as it was when a request for it was made.
@@ -250,6 +251,7 @@ func (f *fetcher) fetch(ctx context.Context, kind task, claims []claim, d *deliv
 	if kind == fetchStarved && err == nil && r.bytes == 0 && r.throttle == 0 {
 		r.localStarts = new(broker{to: f.leader}.listOffsets(ctx, queriesOf(claims), localStartOffset))
 	}
+	f.askPurgedEnds(ctx, r, claims)
 	hold, progressing := f.apply(r, claims, d)
 	clock.Sleep(ctx.Done(), hold)
 	if progressing || r.bytes >= smallResponseBytes {

@@ -48,23 +48,11 @@ func ReadRange(
 
 func (b broker) readUntil(ctx context.Context, q query, to int64) (batches []byte, err error) {
 	for q.offset < to && len(batches) < maxRangeBytes {
-		req := newFetchRequest()
-		req.MaxBytes, req.MaxWaitMillis = 1<<20, int32(fetchWait.Milliseconds())
-		addToFetch(req, q)
-		resp, err := req.RequestWith(ctx, b)
+		got, err := b.readOnce(ctx, q)
 		if err != nil {
 			return nil, err
 		}
-		var r response
-		r.decode(resp)
-		if r.throttle > 0 && r.bytes == 0 {
-			continue // franz-go pauses before the next request.
-		}
-		got, answered := r.partOf(claim{query: q})
-		if !answered {
-			return nil, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errNotAnswered)
-		}
-		rest := mirror.BatchesFrom(got.Batches, q.offset)
+		rest := got.Batches
 		if len(rest) == 0 {
 			return batches, cmp.Or(got.err, got.Damage, b.checkNothingLeft(ctx, q, got.HighWatermark >= to))
 		}
@@ -77,6 +65,30 @@ func (b broker) readUntil(ctx context.Context, q query, to int64) (batches []byt
 		}
 	}
 	return batches, nil
+}
+
+// readOnce fetches from one partition. It asks again if a quota has emptied the response.
+func (b broker) readOnce(ctx context.Context, q query) (part, error) {
+	for {
+		req := newFetchRequest()
+		req.MaxBytes, req.MaxWaitMillis = 1<<20, int32(fetchWait.Milliseconds())
+		addToFetch(req, q)
+		resp, err := req.RequestWith(ctx, b)
+		if err != nil {
+			return part{}, err
+		}
+		var r response
+		r.decode(resp)
+		if r.throttle > 0 && r.bytes == 0 {
+			continue // franz-go pauses before the next request.
+		}
+		got, answered := r.partOf(claim{query: q})
+		if !answered {
+			return part{}, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errNotAnswered)
+		}
+		got.Batches = mirror.BatchesFrom(got.Batches, q.offset)
+		return got, nil
+	}
 }
 
 // checkNothingLeft returns an error unless an empty response means that compaction has removed the rest.

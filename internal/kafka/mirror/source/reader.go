@@ -46,6 +46,8 @@ type Assignment struct {
 	AcceptGap bool
 	// FirstCopy does the same only for mirror.CauseExpired.
 	FirstCopy bool
+	// Audited passes a gap that may have held tombstones. The caller then owes a mirror.Audit.
+	Audited bool
 }
 
 // Fetched is one partition's part of a response. It is delivered once after Assign, and then whenever there
@@ -105,6 +107,8 @@ type partition struct {
 	fetched bool // It has been in a fetch.
 	stopped bool
 
+	failedAudit *mirror.Stop // for the router to deliver
+
 	fetcher  *fetcher  // nil while it waits for the router
 	routings int       // how often it has left a fetcher; a response from before that is void
 	servedAt time.Time // when it last got batches, or needed none
@@ -134,6 +138,7 @@ func NewReader(config Config) (*Reader, error) {
 
 // Run reads until ctx ends. It returns after the last call of the sink.
 func (r *Reader) Run(ctx context.Context) {
+	r.goroutines.Go(func() { r.watchSettings(ctx) })
 	r.routeUntilDone(ctx)
 	r.goroutines.Wait()
 	r.client.Close()
@@ -150,7 +155,7 @@ func (r *Reader) Assign(assignments ...Assignment) {
 		}
 		retention := mirror.RetentionOf(a.Partition.Topic, a.Settings)
 		cursor := mirror.NewCursor(a.Position, retention, a.CopyEnd, a.AcceptGap)
-		cursor.FirstCopy = a.FirstCopy
+		cursor.FirstCopy, cursor.Audited = a.FirstCopy, a.Audited
 		r.partitions[a.Partition] = &partition{
 			name:    a.Partition,
 			topicID: a.TopicID,

@@ -24,6 +24,7 @@ type response struct {
 	// localStarts is set after an empty response for starved partitions. A broker returns nothing, and gives no
 	// reason, for an offset in remote storage that is slow or over its quota.
 	localStarts *offsetAnswers
+	purgedEnds  map[mirror.Partition]*int64
 }
 
 // partKey has either the name or the id of a topic, as the version of the response does.
@@ -74,6 +75,7 @@ func (r *response) partOf(c claim) (part, bool) {
 		key = partKey{topic: c.name.Topic, index: c.name.Index}
 	}
 	got, ok := r.parts[key]
+	got.PurgedEnd = r.purgedEnds[c.name]
 	if ok && r.localStarts != nil && r.localStarts.err == nil {
 		start, err := r.localStarts.get(c.name)
 		got.Exhaustive = err == nil && start >= 0 && start <= c.offset

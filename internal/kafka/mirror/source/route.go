@@ -131,7 +131,7 @@ func (r *Reader) hasMoved(p *partition, m *metadata) bool {
 
 // attach gives a partition to the fetcher of its leader that has the fewest.
 func (r *Reader) attach(ctx context.Context, p *partition, m *metadata) error {
-	if stop := r.checkIdentity(p, m); stop != nil {
+	if stop := cmp.Or(r.checkIdentity(p, m), p.failedAudit); stop != nil {
 		return stop
 	}
 	l, err := m.leaderOf(p.name)
