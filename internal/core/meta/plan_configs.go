@@ -145,6 +145,10 @@ func (p *Planner) alterConfig(o *planOutput, in *ResourceChange) (f Failure, tou
 	if in.Direct && in.Resource.Kind == ConfigBroker && cordonsMore(old, values) {
 		return failf(kerr.InvalidConfig, "When updating cordoned.log.dirs via controllers, the new value must be a subset of the current configuration value."), false
 	}
+	changesMirror := in.Resource.Kind == ConfigTopic && values[mirrortag.Key] != old[mirrortag.Key]
+	if changesMirror && !p.mayChangeMirrors() {
+		return mirrorStateDenial, false
+	}
 	f = p.validateConfig(in.Resource, values)
 	if topic := in.Resource.Name; f.OK() && in.Resource.Kind == ConfigTopic {
 		f = checkMirrorChange(topic, p.Image.Mirror(topic), mirrortag.Parse(values[mirrortag.Key]))

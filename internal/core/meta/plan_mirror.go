@@ -1,13 +1,32 @@
 package meta
 
 import (
+	"slices"
+
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/mirrorlog"
 	"github.com/kalda/kalda/internal/format/mirrortag"
 )
 
 // Mirror returns a topic's mirror setting.
 func (i *Image) Mirror(topic string) mirrortag.Setting {
 	return mirrortag.Parse(i.Config(ConfigTopic, topic)[mirrortag.Key])
+}
+
+// mirrorStateDenial answers a client without ClusterAction. A forged or removed setting would hold up the
+// promotion of other users' topics, or stop a topic's retention.
+var mirrorStateDenial = Failure{
+	kerr.ClusterAuthorizationFailed,
+	"The setting " + mirrortag.Key + ", a mirror's partitions and the topic " + mirrorlog.Topic + " belong to the cluster. Changing them needs ClusterAction.",
+}
+
+func (p *Planner) mayChangeMirrors() bool { return p.allowedOnCluster(acl.ClusterAction) }
+
+// holdsMirrorState reports whether a new topic is a mirror, or takes the name of the mirrors' own topic.
+func (t *NewTopic) holdsMirrorState() bool {
+	isMarked := slices.ContainsFunc(t.Configs, func(c ConfigEntry) bool { return c.Name == mirrortag.Key })
+	return isMarked || collisionKey(t.Name) == collisionKey(mirrorlog.Topic)
 }
 
 // checkMirrorChange allows only these changes of an existing topic's mirror setting, all with one source:

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
@@ -36,6 +37,8 @@ func (p *Planner) CreatePartitions(in []MorePartitions) (recs [][]byte, results 
 			r.Failure = failf(kerr.InvalidRequest, "Duplicate topic name.")
 		case denied[i]:
 			r.Code = kerr.TopicAuthorizationFailed
+		case p.Image.Mirror(in[i].Name).State != mirrortag.None && !p.mayChangeMirrors():
+			r.Failure = mirrorStateDenial
 		case total > maxPartitionsPerRequest:
 			r.Failure = failf(kerr.PolicyViolation, "Excessively large number of additional partitions per request.")
 		default:

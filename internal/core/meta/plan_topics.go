@@ -64,6 +64,8 @@ func (p *Planner) CreateTopics(topics []NewTopic) (recs [][]byte, results []Topi
 			r.Failure = failf(kerr.InvalidRequest, "Creation of internal topic __cluster_metadata is prohibited.")
 		case !p.mayCreate(t.Name):
 			r.Failure = failf(kerr.TopicAuthorizationFailed, "Authorization failed.")
+		case t.holdsMirrorState() && !p.mayChangeMirrors():
+			r.Failure = mirrorStateDenial
 		case total > maxPartitionsPerRequest:
 			r.Failure = failf(kerr.PolicyViolation, "Excessively large number of partitions per request.")
 		default:

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/mirrorlog"
 	"github.com/kalda/kalda/internal/format/principal"
 	"github.com/kalda/kalda/internal/kafka/wire"
 	"github.com/kalda/kalda/internal/security/onbehalf"
@@ -155,6 +156,9 @@ func (s Session) decide(op acl.Operation, resource acl.ResourceType, name string
 	a := s.authorizer
 	q := acl.Request{Principal: s.principal, Host: s.host, Operation: op, Resource: resource, Name: name}
 	decision := a.policy.Decide(a.index.Load(), &q)
+	if decision.Allowed() && changesMirrorState(&q) {
+		return s.decide(acl.ClusterAction, acl.Cluster, acl.ClusterName)
+	}
 	if decision.Allowed() || s.quiet {
 		return decision.Allowed()
 	}
@@ -167,4 +171,11 @@ func (s Session) decide(op acl.Operation, resource acl.ResourceType, name string
 		"operation", op.String(), "resource", resource.String()+":"+name[:min(len(name), maxLoggedName)],
 		"request", request, "reason", decision.String())
 	return false
+}
+
+// changesMirrorState reports whether a request also needs ClusterAction. Otherwise a right on all topics
+// would be enough to forge a mirror's checkpoints or its promotion.
+func changesMirrorState(q *acl.Request) bool {
+	onlyReads := q.Operation == acl.Read || q.Operation == acl.Describe || q.Operation == acl.DescribeConfigs
+	return !onlyReads && q.Resource == acl.Topic && q.Name == mirrorlog.Topic
 }

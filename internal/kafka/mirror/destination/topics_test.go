@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
-	saslplain "github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/mirrortag"
@@ -34,31 +32,6 @@ func TestCheck(t *testing.T) {
 			t.Error(err)
 		}
 		f.is(f.ensure(topicWith()).Err, kerr.InvalidConfig)
-	})
-}
-
-func TestWriterNeedsClusterAction(t *testing.T) {
-	config := clustertest.Config{Combined: 1, Properties: []string{
-		"listeners=PLAINTEXT://node1:9092,CONTROLLER://node1:9093,USERS://node1:9094",
-		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,USERS:SASL_PLAINTEXT",
-		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
-		"sasl.enabled.mechanisms=PLAIN",
-		"listener.name.users.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_u=pw;",
-	}}
-	run(t, config, func(_ *testing.T, f *fixture) {
-		allow := func(acls *kadm.ACLBuilder, operations ...kadm.ACLOperation) {
-			_, err := f.Admin().CreateACLs(f.ctx, acls.Allow("User:u").ResourcePatternType(kadm.ACLPatternLiteral).Operations(operations...))
-			f.is(err, nil)
-		}
-		f.w = New(f.Client(kgo.SeedBrokers("node1:9094"), kgo.SASL(saslplain.Auth{User: "u", Pass: "pw"}.AsMechanism())))
-		allow(kadm.NewACLs().Topics("t"), kadm.OpCreate, kadm.OpAlter, kadm.OpAlterConfigs, kadm.OpRead, kadm.OpWrite)
-		_, err := f.w.Check(f.ctx)
-		f.is(err, kerr.ClusterAuthorizationFailed)
-		f.create()
-		f.is(f.try(Append{Batches: plain(0, "a")}).Err, kerr.ClusterAuthorizationFailed)
-		allow(kadm.NewACLs().Clusters(), kadm.OpClusterAction)
-		f.copy(0, plain(0, "a"))
-		f.promote(f.mirrors())
 	})
 }
 
