@@ -23,17 +23,35 @@ const syncEvery = 16 << 20
 type folder struct {
 	fs      vfs.FS
 	root    string
+	umask   fs.FileMode // the permissions that new files and subfolders do not get
 	shared  bool        // See OpenSharedFolder.
 	wasUsed atomic.Bool // This process has seen it hold a store. See folder_mount.go.
 }
 
-// OpenFolder returns the Store in a folder, which it creates if need be.
+// OpenFolder returns the Store in a folder, which it creates if need be. See PrivateUmask for its modes.
 func OpenFolder(fsys vfs.FS, root string) (Store, error) {
-	return openFolder(&folder{fs: fsys, root: filepath.Clean(root)})
+	f := &folder{fs: fsys, root: filepath.Clean(root), umask: 0o077}
+	if info, err := fsys.Stat(f.root); err == nil {
+		f.umask = PrivateUmask(info.Mode())
+	}
+	return openFolder(f)
 }
 
-// OpenSharedFolder is OpenFolder for a broker. It adds usedMarker once it sees the store in use, because
-// a broker of an earlier release would leave the folder empty when it deletes the last object.
+// PrivateUmask returns the permissions that the contents of a folder must lack, so that only chosen users can
+// read them. An operator chooses users by closing the folder to all others, or a group by the setgid bit.
+func PrivateUmask(root fs.FileMode) fs.FileMode {
+	switch {
+	case root&0o001 == 0:
+		return 0
+	case root&fs.ModeSetgid != 0:
+		return 0o007
+	}
+	return 0o077
+}
+
+// OpenSharedFolder is OpenFolder for a broker, whose objects get the modes of its logs. It adds usedMarker
+// once it sees the store in use, because a broker of an earlier release would leave the folder empty when it
+// deletes the last object.
 func OpenSharedFolder(fsys vfs.FS, root string) (Store, error) {
 	return openFolder(&folder{fs: fsys, root: filepath.Clean(root), shared: true})
 }
@@ -70,12 +88,12 @@ func (f *folder) Put(ctx context.Context, key string, body *Body) error {
 		err = f.markUsed()
 	}
 	if err == nil {
-		err = f.fs.MkdirAll(filepath.Dir(path), 0o755)
+		err = f.fs.MkdirAll(filepath.Dir(path), 0o755&^f.umask)
 	}
 	if err != nil {
 		return err
 	}
-	file, err := f.fs.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
+	file, err := f.fs.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644&^f.umask)
 	if err != nil {
 		return err
 	}

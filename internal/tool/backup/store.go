@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/backupfile"
 	"github.com/kalda/kalda/internal/kafka/backup"
 	"github.com/kalda/kalda/internal/kafka/objectstore"
 	"github.com/kalda/kalda/internal/tool/cli"
@@ -70,7 +72,10 @@ func (c *commandRun) openStore(location *config.RemoteStore, create bool) (objec
 		}
 		return objectstore.OpenS3(location)
 	}
-	_, err := os.Stat(location.Folder)
+	info, err := os.Stat(location.Folder)
+	if create && err == nil && runtime.GOOS != "windows" {
+		c.closeSubfolders(location.Folder, objectstore.PrivateUmask(info.Mode()))
+	}
 	if create && errors.Is(err, os.ErrNotExist) {
 		err = vfs.MakeDir(vfs.OS(), filepath.Clean(location.Folder), 0o700) // No ACL guards the records here.
 	}
@@ -78,6 +83,25 @@ func (c *commandRun) openStore(location *config.RemoteStore, create bool) (objec
 		return nil, fmt.Errorf("the folder of the backups: %w", err)
 	}
 	return objectstore.OpenFolder(vfs.OS(), location.Folder)
+}
+
+// closeSubfolders protects the backups that Kalda 0.4.0, or a copy of the folder, has left open to all users.
+// The folder itself keeps its mode, since it may hold other things.
+func (c *commandRun) closeSubfolders(root string, umask os.FileMode) {
+	for _, name := range []string{backupfile.ManifestFolder, backupfile.PackFolder} {
+		path := filepath.Join(root, name)
+		isOpen := func(info os.FileInfo, err error) bool { return err == nil && info.Mode()&umask&0o001 != 0 }
+		info, err := os.Stat(path)
+		if !isOpen(info, err) {
+			continue
+		}
+		_ = os.Chmod(path, info.Mode()&^umask) // Some mounts ignore it without an error.
+		if isOpen(os.Stat(path)) {
+			c.notice(path + " is readable by other users, and this user cannot change its permissions")
+		} else {
+			c.notice(path + " was readable by other users, and is now closed to them")
+		}
+	}
 }
 
 // configureS3 prefers options to variables. As for tiered storage, no service is asked for credentials unless
