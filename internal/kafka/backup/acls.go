@@ -14,6 +14,7 @@ import (
 	"github.com/kalda/kalda/internal/core/backup"
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/backupfile"
+	"github.com/kalda/kalda/internal/format/printable"
 	"github.com/kalda/kalda/internal/kafka/mirror/source"
 )
 
@@ -92,13 +93,52 @@ func (r *restoreRun) isInUse(cluster source.Cluster) bool {
 
 // restoreACLs runs before any topic is created, so that no record is ever readable without its ACLs.
 func (r *restoreRun) restoreACLs(ctx context.Context, cluster source.Cluster) error {
-	if len(r.manifest.ACLs) == 0 || r.ACLs == WithoutACLs {
+	hasACLs := len(r.manifest.ACLs) > 0
+	if r.ACLs == WithoutACLs || !hasACLs && !r.renames() {
 		return nil
 	}
-	wanted, isSafe := r.manifest.ACLs, !r.isInUse(cluster)
 	present, err := describeACLs(ctx, r.client)
-	renames := slices.ContainsFunc(r.topics, (*topicRestore).isRenamed)
-	if renames || len(r.topics) < len(r.manifest.Topics) {
+	switch {
+	case errors.Is(err, kerr.SecurityDisabled) && !hasACLs:
+		return nil
+	case errors.Is(err, kerr.SecurityDisabled) && r.ACLs == WithACLs:
+		return errors.New("--acls cannot be followed, because the destination has no authorizer")
+	case errors.Is(err, kerr.SecurityDisabled):
+		r.repo.Notice("the destination has no authorizer, so the backup's ACLs are not restored: any of its clients can read and write these topics")
+		return nil
+	case errors.Is(err, kerr.ClusterAuthorizationFailed) && !hasACLs:
+		r.repo.Notice("this user lacks Describe on the cluster, so check yourself that the ACLs of the new names are as strict as those of the old ones")
+		return nil
+	case err != nil:
+		return fmt.Errorf("reading the destination's ACLs (--no-acls leaves them alone): %w", err)
+	}
+	missing, err := r.missingACLs(cluster, present)
+	if err != nil {
+		return err
+	}
+	inherited, err := r.inheritedACLs(cluster, present)
+	if err != nil {
+		return err
+	}
+	if err := createACLs(ctx, r.client, slices.Concat(missing, inherited)); err != nil {
+		return fmt.Errorf("creating the ACLs: %w", err)
+	}
+	if len(inherited) > 0 {
+		r.repo.noticef("the copies also got %d of the ACLs that guard their old names today, such as %s", len(inherited), formatACL(inherited[0]))
+	}
+	r.result.ACLs = len(missing)
+	return nil
+}
+
+func (r *restoreRun) renames() bool { return slices.ContainsFunc(r.topics, (*topicRestore).isRenamed) }
+
+// missingACLs returns those of the backup's ACLs to create. It fails if the operator must choose.
+func (r *restoreRun) missingACLs(cluster source.Cluster, present []backupfile.ACL) ([]backupfile.ACL, error) {
+	wanted, isSafe := r.manifest.ACLs, !r.isInUse(cluster)
+	if len(wanted) == 0 {
+		return nil, nil
+	}
+	if r.renames() || len(r.topics) < len(r.manifest.Topics) {
 		newNames, sameNames := map[string]string{}, map[string]string{}
 		for _, t := range r.topics {
 			if !t.exists { // Another topic of that name must not get these ACLs.
@@ -112,25 +152,37 @@ func (r *restoreRun) restoreACLs(ctx context.Context, cluster source.Cluster) er
 		r.repo.Notice("a restore of some topics, or under new names, leaves out the ACLs of groups, transactional ids and the cluster")
 	}
 	missing := backup.MissingACLs(wanted, present)
-	switch {
-	case errors.Is(err, kerr.SecurityDisabled) && r.ACLs == WithACLs:
-		return errors.New("--acls cannot be followed, because the destination has no authorizer")
-	case errors.Is(err, kerr.SecurityDisabled):
-		r.repo.Notice("the destination has no authorizer, so the backup's ACLs are not restored: any of its clients can read and write these topics")
-		return nil
-	case err != nil:
-		return fmt.Errorf("reading the destination's ACLs (--no-acls leaves them alone): %w", err)
-	case len(missing) == 0:
-		return nil
-	case r.ACLs == ACLsIfSafe && !isSafe:
-		a := missing[0]
-		return fmt.Errorf("the destination is in use and lacks %d of the backup's ACLs, such as %v %v on %v %s for %s; add --acls to create them, or --no-acls",
-			len(missing), kmsg.ACLPermissionType(a.Permission), kmsg.ACLOperation(a.Operation),
-			kmsg.ACLResourceType(a.ResourceType), a.ResourceName, a.Principal)
+	if len(missing) > 0 && r.ACLs == ACLsIfSafe && !isSafe {
+		return nil, fmt.Errorf("the destination is in use and lacks %d of the backup's ACLs, such as %s; add --acls to create them, or --no-acls",
+			len(missing), formatACL(missing[0]))
 	}
-	if err := createACLs(ctx, r.client, missing); err != nil {
-		return fmt.Errorf("creating the ACLs: %w", err)
+	return missing, nil
+}
+
+// inheritedACLs returns what keeps renamed topics as closed as their originals. It fails if that is not
+// enough, unless the operator has chosen.
+func (r *restoreRun) inheritedACLs(cluster source.Cluster, present []backupfile.ACL,
+) (inherited []backupfile.ACL, err error) {
+	for _, t := range r.topics {
+		if t.exists || !t.isRenamed() {
+			continue
+		}
+		isOriginal := func(other mirror.Topic) bool { return other.Name == t.saved.Name }
+		rename := backup.Rename{
+			From: t.saved.Name, To: t.name, Saved: r.manifest.ACLs, Present: present,
+			BesideOriginal: cluster.ID == r.manifest.Cluster && slices.ContainsFunc(cluster.Topics, isOriginal),
+		}
+		inherited = append(inherited, rename.Inherited()...)
+		knowsOriginal := cluster.ID == r.manifest.Cluster || r.manifest.KnowsACLs()
+		if grant, widens := rename.Widening(); widens && knowsOriginal && r.ACLs == ACLsIfSafe {
+			return nil, fmt.Errorf("topic %s would be more open than %s, because the destination's ACLs %s; choose another name, or accept that with --acls or --no-acls",
+				t.name, t.saved.Name, formatACL(grant))
+		}
 	}
-	r.result.ACLs = len(missing)
-	return nil
+	return inherited, nil
+}
+
+func formatACL(a backupfile.ACL) string {
+	return fmt.Sprintf("%v %v on %v %s for %s", kmsg.ACLPermissionType(a.Permission), kmsg.ACLOperation(a.Operation),
+		kmsg.ACLResourceType(a.ResourceType), printable.Name(a.ResourceName), printable.Name(a.Principal))
 }
