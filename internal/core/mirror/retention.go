@@ -29,7 +29,7 @@ func RetentionOf(topic string, s Settings) Retention {
 	repartition := slices.ContainsFunc(repartitionSuffixes, func(suffix string) bool {
 		return strings.HasSuffix(topic, suffix)
 	})
-	deleteRetentionMs, err := strconv.ParseInt(s.Get("delete.retention.ms"), 10, 64)
+	deleteRetentionMs, err := strconv.ParseInt(s.inKafkaSpelling("delete.retention.ms"), 10, 64)
 	if err != nil {
 		deleteRetentionMs = defaultDeleteRetentionMs
 	}

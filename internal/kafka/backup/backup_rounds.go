@@ -84,6 +84,7 @@ func (b *backupRun) copyRound(ctx context.Context, cluster source.Cluster) error
 		return err
 	}
 	b.copies = slices.Concat(records, schemas)
+	b.noteForeignSettings()
 	if err := b.readACLs(ctx); err != nil {
 		return err
 	}

@@ -44,6 +44,7 @@ type replay struct {
 	unwritten map[*partitionRestore]backupfile.Chunk
 	fault     error // of the last pack that was damaged or missing
 	paced     time.Time
+	waitNoted bool                    // see awaitsUploads
 	fail      context.CancelCauseFunc // ends the pass
 }
 
@@ -232,6 +233,9 @@ func (s *replay) flush(ctx context.Context) {
 				p.logEnd, p.open = result.End, result.OpenTransactions
 			case moved && result.End < p.logEnd: // The next append would fill the lost offsets with nothing.
 				s.stop(p, fmt.Errorf("the destination has lost the records from offset %d on; run this again", result.End))
+			case errors.Is(result.Err, destination.ErrUploading) && s.awaitsUploads(deadline):
+				pause = true
+				continue
 			case destination.Permanent(result.Err) || timedOut:
 				s.stop(p, result.Err)
 			case moved:

@@ -55,12 +55,13 @@ func restoredSettings(t *backupfile.Topic, defaults map[string]string) map[strin
 		return map[string]string{keyPolicy: "delete", keyRetention: "-1", keyRetentionBytes: "-1"}
 	}
 	settings := map[string]string{}
-	for key, value := range t.Inherited {
+	translated, _ := destination.Translate(settingsOf(t))
+	for key, value := range translated.Inherited {
 		if present, known := defaults[key]; !known || present != value {
 			settings[key] = value
 		}
 	}
-	maps.Copy(settings, t.Overrides)
+	maps.Copy(settings, translated.Overrides)
 	return settings
 }
 
@@ -85,6 +86,9 @@ func (r *restoreRun) createTopics(ctx context.Context) {
 			continue
 		}
 		t.id, t.state = result.ID, result.State
+		for _, warning := range result.Warnings(settingsOf(t.saved)) {
+			r.repo.noticef("topic %s: %s", t.name, warning)
+		}
 		if len(result.LeftOut) > 0 {
 			r.repo.noticef("topic %s does not get the settings %s", t.name, strings.Join(result.LeftOut, ", "))
 		}

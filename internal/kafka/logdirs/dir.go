@@ -42,6 +42,8 @@ type Dir struct {
 	pendingFolders           chan []*partition.Partition // partitions whose folders createFolders must create
 	pendingFoldersOverflowed atomic.Bool                 // createFolders must then check all partitions
 
+	retentionDue chan struct{} // see ScheduleRetention
+
 	fileErrors sync.Map // the latest *diskwatch.FileError of each log, by seglog.TopicPartition
 	strays     []string // folder names; owned by the caller of SetAside and DeleteOldFolders
 

@@ -155,6 +155,7 @@ func Open(cfg Config) (*Set, error) {
 	for i, path := range cfg.Paths {
 		d := &Dir{set: s, path: path}
 		d.watchedFS = diskwatch.New(cfg.FS, d.onFileError)
+		d.retentionDue = make(chan struct{}, 1)
 		d.pendingFolders = make(chan []*partition.Partition, 64)
 		d.postponed = map[*partition.Partition]chan *seglog.Log{}
 		if i < len(cfg.IDs) {

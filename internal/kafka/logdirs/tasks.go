@@ -51,13 +51,35 @@ func (s *Set) checkpointInterval() time.Duration {
 
 func (d *Dir) maintainRetention() {
 	cfg := &d.set.cfg
-	first := time.Now().Add(cfg.InitialTaskDelay)
-	run := func() {
-		if d.awaitCurrentSettings() {
-			d.applyRetention()
+	due := time.NewTimer(cfg.InitialTaskDelay)
+	defer due.Stop()
+	for {
+		select {
+		case <-d.set.stop:
+			return
+		case <-due.C:
+			if d.awaitCurrentSettings() {
+				d.applyRetention(anyTopic)
+			}
+			due.Reset(cfg.RetentionCheckInterval)
+		case <-d.retentionDue:
+			if d.awaitCurrentSettings() {
+				d.applyRetention((*partition.Config).IsTieredCopy)
+				d.removeDeletedFiles()
+			}
 		}
 	}
-	d.set.runTasks(&task{interval: cfg.RetentionCheckInterval, run: run, due: first})
+}
+
+func anyTopic(*partition.Config) bool { return true }
+
+// ScheduleRetention implements partition.PacingDir.
+func (d *Dir) ScheduleRetention() { clock.Wake(d.retentionDue) }
+
+// HalfFull implements partition.PacingDir.
+func (d *Dir) HalfFull() bool {
+	total, usable := d.watchedFS.Space(d.path)
+	return usable >= 0 && usable < total/2
 }
 
 // awaitCurrentSettings holds retention back while the broker may have missed a change of configuration. If a
@@ -209,16 +231,16 @@ func (s *Set) saveHighWatermarksOf(d *Dir) {
 // ApplyRetention deletes the segments that are past retention.
 func (s *Set) ApplyRetention() {
 	for _, d := range s.onlineDirs() {
-		d.applyRetention()
+		d.applyRetention(anyTopic)
 	}
 }
 
 // applyRetention works on several partitions at once, because each waits for a series of syncs.
-func (d *Dir) applyRetention() {
+func (d *Dir) applyRetention(selects func(*partition.Config) bool) {
 	s, now := d.set, d.set.cfg.Now().UnixMilli()
 	var due []*partition.Partition
 	d.forEachPartition(func(p *partition.Partition) {
-		if p.PrepareRetention(now) {
+		if selects(p.Config()) && p.PrepareRetention(now) {
 			due = append(due, p)
 		}
 	})

@@ -132,6 +132,7 @@ func (c *copier) requestFor(s *survey, t *topic, of mirrortag.Source, exists boo
 	if !ok {
 		t.err, t.wanted = cmp.Or(s.settingsErr, errAbsent), original.Partitions
 	}
+	settings, _ = destination.Translate(settings)
 	return destination.Topic{
 		Name: t.Name, Source: of, Partitions: original.Partitions, MustExist: exists,
 		ReplicationFactor: mirror.ReplicasOfCopy(c.ReplicationFactor, original.ReplicationFactor),
@@ -173,6 +174,9 @@ func (c *copier) applyEnsured(s *survey, requests []destination.Topic, results [
 		}
 		if changed {
 			leftOut = append(leftOut, result.LeftOut...)
+			for _, warning := range result.Warnings(settings) {
+				c.noticef("%s: %s.", t.Name, warning)
+			}
 		}
 		if !settings.Known && (isFirst || changed) {
 			denied = append(denied, t.Name)

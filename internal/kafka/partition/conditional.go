@@ -26,6 +26,10 @@ func (p *Partition) AppendIf(a replica.ConditionalAppend, n *Notifications) (r C
 	if code := p.checkWritable(writes); code != kerr.None {
 		return ConditionalResult{Code: code}
 	}
+	if writes && p.awaitsUploads() {
+		p.scheduleTiering()
+		return ConditionalResult{Code: kerr.ThrottlingQuotaExceeded, Message: "Older segments must be uploaded first."}
+	}
 	if reject := p.validateConditional(&a); reject != nil { // The costly part needs no lock.
 		return ConditionalResult{Code: reject.Code, Message: reject.Message}
 	}

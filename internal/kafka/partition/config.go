@@ -71,6 +71,12 @@ func NewConfig(c config.TopicConfig) *Config {
 		}
 		r.Log.Tiered, r.Log.Delete = true, true
 	}
+	if r.IsTieredCopy() {
+		r.Log.FileDeleteDelayMs = 0
+		if r.Mirror.Source.Restore { // Even the local retention may exceed these disks, so it keeps one segment.
+			r.Log.RetentionBytes, r.Tiering.CopyLagMs = 1, 0
+		}
+	}
 	r.Compact = compact.Config{
 		MinLagMs: c.MinCompactionLagMs, MaxLagMs: c.MaxCompactionLagMs, MinDirty: c.MinCleanableDirtyRatio,
 		DeleteRetentionMs: c.DeleteRetentionMs, SegmentBytes: r.Log.SegmentBytes, IndexBytes: r.Log.IndexBytes,

@@ -247,12 +247,16 @@ func (p *Partition) appendReplicated(records []byte, leaderStart batch.Offset) e
 	if err := p.loadProducers(); err != nil {
 		return err
 	}
+	segments := p.Log().SegmentCount()
 	for len(records) > 0 {
 		size := segmentPrefix(records, p.Config().Log.SegmentBytes)
 		if err := p.appendBatches(records[:size]); err != nil {
 			return err
 		}
 		records = records[size:]
+	}
+	if p.Log().SegmentCount() > segments {
+		p.scheduleTiering()
 	}
 	return nil
 }

@@ -26,13 +26,15 @@ var (
 const RemotePending = kerr.RequestTimedOut
 
 // RemoteTier serves the offsets before the local start of tiered partitions. Only PrefixOf waits for the
-// network, and the first two may be called with the partition's mutex held.
+// network, and the first three may be called with the partition's mutex held.
 type RemoteTier interface {
 	// CopiedEnd returns the offset up to which the local log is in remote storage. While that is not known, it
 	// returns the local start and false.
 	CopiedEnd(p *Partition) (end batch.Offset, known bool)
 	// ConfirmedEnd is like CopiedEnd, for the copies that this broker has seen in its own store.
 	ConfirmedEnd(p *Partition) batch.Offset
+	// ScheduleUploads soon looks for segments to upload or to confirm, unless the last upload has failed.
+	ScheduleUploads(p *Partition)
 	// Read returns whole batches. If no remote one follows r.From, it returns the offset to read locally.
 	Read(p *Partition, r *RemoteRead) (RemoteRecords, error)
 	// OffsetForTime is seglog.Log.OffsetForTime for the offsets before the local start.

@@ -23,6 +23,13 @@ func (t *Tier) ScheduleRound() {
 	clock.Wake(t.roundDue)
 }
 
+// ScheduleUploads implements partition.RemoteTier.
+func (t *Tier) ScheduleUploads(p *partition.Partition) {
+	if !t.replicaOf(p).retrying.Load() {
+		t.ScheduleRound()
+	}
+}
+
 func (t *Tier) runRounds() {
 	for clock.Sleep(t.ctx.Done(), min(minRoundPause, t.interval)) {
 		t.round()

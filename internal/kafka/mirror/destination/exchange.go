@@ -53,7 +53,7 @@ func (w *Writer) exchangeAll(ctx context.Context, all []*exchange) {
 		sending.Wait()
 		pending = slices.DeleteFunc(pending, func(x *exchange) bool {
 			err := x.result.Err
-			return err == nil || Permanent(err) || errors.Is(err, ErrEndMoved)
+			return err == nil || Permanent(err) || errors.Is(err, ErrEndMoved) || errors.Is(err, ErrUploading)
 		})
 		var err error
 		for _, x := range pending {
@@ -131,6 +131,9 @@ func send(ctx context.Context, broker kmsg.Requestor, run []*exchange) error {
 // read stores the status in a broker's answer, and returns its error.
 func (x *exchange) read(answer *kmsg.ProduceResponseTopicPartition) error {
 	code := kerr.Code(answer.ErrorCode)
+	if code == kerr.ThrottlingQuotaExceeded {
+		return ErrUploading
+	}
 	s, compared := mirrortag.GetStatus(&answer.UnknownTags)
 	isVerdict := code == kerr.None || code == kerr.OffsetOutOfRange || code == kerr.PolicyViolation
 	if !compared || !isVerdict {

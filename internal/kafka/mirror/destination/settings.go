@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/nullable"
@@ -36,13 +37,39 @@ func isCopied(name string) bool {
 	return key != nil && !key.Internal && !isTiering && !strings.HasSuffix(name, ".throttled.replicas")
 }
 
+func accepts(name, value string) bool {
+	return isCopied(name) && config.TopicKey(name).Check(value) == nil
+}
+
+// Translate returns a source's settings as Ensure takes them. See mirror.Translate.
+func Translate(source mirror.Settings) (s mirror.Settings, guesses []string) {
+	return mirror.Translate(source, accepts)
+}
+
+// Warnings say where a copy keeps more on its disks than its source, whose untranslated settings are given.
+func (r TopicResult) Warnings(source mirror.Settings) []string {
+	_, warnings := Translate(source)
+	if r.Untiered != nil {
+		warnings = append(warnings, strings.TrimSuffix(r.Untiered.Error(), "."))
+	}
+	return warnings
+}
+
+// LeftOut returns the keys of a source's settings that no copy gets.
+func LeftOut(source mirror.Settings) []string {
+	s, _ := Translate(source)
+	_, leftOut, _ := selectSettings(mirror.SettingsOfCopy("", s, false)) // It refuses no translated value.
+	return leftOut
+}
+
 // selectSettings returns the source's settings that the copy gets, and the sorted keys of the others.
 func selectSettings(source map[string]string) (copied map[string]string, leftOut []string, err error) {
 	copied = map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(source)) {
 		switch value := source[name]; {
 		case name == mirrortag.Key: // The source is itself a mirror.
-		case isCopied(name) && config.TopicKey(name).Check(value) == nil:
+		case mirror.IsTieringKey(name): // See enableTiering.
+		case accepts(name, value):
 			copied[name] = value
 		case slices.Contains(deletionKeys, name):
 			return nil, nil, fmt.Errorf("%w the setting %s=%s, without which it could delete records", ErrRefused, name, value)

@@ -39,6 +39,8 @@ type TopicResult struct {
 	State   mirrortag.State
 	Created bool     // or adopted
 	LeftOut []string // the keys of Configs that are not copied
+	// Untiered says why the copy of a tiered topic is not tiered.
+	Untiered error
 }
 
 // topicJob is one topic of a call of Ensure.
@@ -141,10 +143,12 @@ func (w *Writer) ensureOnce(ctx context.Context, jobs []*topicJob) error {
 			j.Err = errBrokerBehind
 		}
 	}
-	errs := w.alter(ctx, plans)
+	errs := w.alterWithinRetention(ctx, jobs, plans)
 	for _, j := range jobs {
 		j.Err = cmp.Or(j.Err, errs[j.Name])
 	}
+	isSealed := func(j *topicJob) bool { return j.State == mirrortag.Sealed }
+	w.enableTiering(ctx, slices.DeleteFunc(withoutFailed(jobs), isSealed))
 	return nil
 }
 

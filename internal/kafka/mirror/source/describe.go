@@ -95,5 +95,7 @@ func settingsOf(configs []kmsg.DescribeConfigsResponseResourceConfig) mirror.Set
 			defaults[c.Name] = *c.Value
 		}
 	}
-	return mirror.NewSettings(overrides, defaults)
+	settings := mirror.NewSettings(overrides, defaults)
+	settings.InheritTiering(defaults)
+	return settings
 }
