@@ -286,12 +286,17 @@ func (l *Timeline) extend(h *history, p backupfile.Partition, retention mirror.R
 // addGroups puts the groups that the base does not know at the log start. Their later positions may lie
 // beyond work whose results are left out, and without any position they might begin at the end.
 func (h *history) addGroups(later backupfile.Partition) {
+	h.entry.Groups = h.withGroupsOf(later.Groups, h.entry.Groups)
+	h.entry.ShareGroups = h.withGroupsOf(later.ShareGroups, h.entry.ShareGroups)
+}
+
+func (h *history) withGroupsOf(later, known map[string]backupfile.Position) map[string]backupfile.Position {
 	groups := map[string]backupfile.Position{}
-	for name := range later.Groups {
+	for name := range later {
 		groups[name] = backupfile.Position{Offset: h.entry.Start}
 	}
-	maps.Copy(groups, h.entry.Groups)
-	h.entry.Groups = groups
+	maps.Copy(groups, known)
+	return groups
 }
 
 // sinceMs returns a time before which none of the added records was written.

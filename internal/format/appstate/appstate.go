@@ -62,6 +62,11 @@ type Setting struct {
 // Name identifies the setting, whatever its value.
 func (s Setting) Name() string { return s.Key + " of " + s.Entity.String() }
 
+// Note returns the note that names the setting with its value.
+func (s Setting) Note(what string) Note {
+	return Note{What: what, Name: fmt.Sprintf("%s=%q of %s", s.Key, s.Value, s.Entity)}
+}
+
 // Note names something that a copy lacks.
 type Note struct {
 	// What says what kind of thing it is, and why it is missing. Notes with the same text are printed together.

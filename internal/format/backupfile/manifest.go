@@ -8,9 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/kalda/kalda/internal/format/appstate"
 )
 
 const (
@@ -42,6 +45,8 @@ type Manifest struct {
 	NextLog    LogID       `json:"nextLog"`
 	Topics     []Topic     `json:"topics"` // sorted by name
 	ACLs       []ACL       `json:"acls,omitempty"`
+	// Applications holds quotas and groups' settings. Release 0.4.0 did not record them.
+	Applications appstate.State `json:"applications,omitzero"`
 	// Omissions say what the cluster did not reveal.
 	Omissions []string `json:"omissions,omitempty"`
 	// Cut says whether transactions restore whole.
@@ -87,10 +92,22 @@ type Partition struct {
 	Groups map[string]Position `json:"groups,omitempty"`
 	Stop   *Stop               `json:"stop,omitempty"`
 	Undone Undone              `json:"undone,omitempty"`
+	// ShareGroups holds start offsets. Release 0.4.0 did not record them.
+	ShareGroups map[string]Position `json:"shareGroups,omitempty"`
 	// FirstCopy means that no finished backup has read this log to its end.
 	FirstCopy bool `json:"firstCopy,omitempty"`
 	// Generation rises when the cluster has lost copied records, and gives their offsets to others.
 	Generation int `json:"generation,omitempty"`
+}
+
+// AllGroups returns the positions of both kinds of groups. The caller must not change them.
+func (p Partition) AllGroups() map[string]Position {
+	if len(p.ShareGroups) == 0 {
+		return p.Groups
+	}
+	all := maps.Clone(p.ShareGroups)
+	maps.Copy(all, p.Groups)
+	return all
 }
 
 // Position is a group's committed offset.

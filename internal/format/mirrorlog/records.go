@@ -57,6 +57,7 @@ const (
 	KindStop
 	KindPromotion
 	KindPosition
+	KindItem // see Scope
 )
 
 // Key is the key of a record in CheckpointPartition.

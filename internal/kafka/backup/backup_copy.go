@@ -42,6 +42,7 @@ type partitionCopy struct {
 	entry             *backupfile.Partition // in the new manifest
 	old               *backupfile.Partition // in the base, or nil
 	groups            map[string]backupfile.Position
+	shareGroups       map[string]backupfile.Position
 
 	starts int   // how often this backup has begun a new log
 	goal   int64 // the offset at which the copy may end
@@ -90,6 +91,7 @@ func (p *partitionCopy) finish() {
 		p.groups[name] = position
 	}
 	p.entry.Groups = p.groups
+	p.entry.ShareGroups = p.shareGroups // A restore lowers them to the end.
 }
 
 // copyPartitions reads each partition up to the high watermark of its first response, or until it stops.

@@ -223,6 +223,7 @@ func (b *backupRun) readGroups(ctx context.Context, copies []*partitionCopy) {
 	for err != nil && time.Now().Before(deadline) && clock.Sleep(ctx.Done(), retryPause) {
 		groups, err = source.GroupsSoFar(ctx, b.client, nil) // A coordinator may be moving.
 	}
+	err = cmp.Or(err, b.readShareGroups(ctx, copies, deadline))
 	if err != nil {
 		b.omit(b.addProblem, backupfile.FailedGroups+"%v", err)
 	}

@@ -88,6 +88,7 @@ func (b *backupRun) copyRound(ctx context.Context, cluster source.Cluster) error
 	if err := b.readACLs(ctx); err != nil {
 		return err
 	}
+	b.readApplications(ctx)
 	b.readGroups(ctx, b.copies)
 	b.positionsAt = time.Now()
 	if err := b.copyPartitions(ctx, records); err != nil {

@@ -28,6 +28,7 @@ type RestoreOptions struct {
 	ReplicationFactor int16 // 0 for each topic's own, as far as there are brokers
 	ACLs              ACLChoice
 	NoGroups          bool
+	NoSchemas         bool // unless _schemas itself is restored
 	KeepRetention     bool // even if it deletes restored records at once
 	SkipDamaged       bool // leave out what the backup has lost, instead of stopping
 
@@ -119,6 +120,7 @@ func (r *restoreRun) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	r.skipRestoredRegistry(ctx, mirrors)
 	if err := r.findExisting(ctx, cluster, mirrors); err != nil {
 		return err
 	}
@@ -128,6 +130,9 @@ func (r *restoreRun) run(ctx context.Context) error {
 	r.createTopics(ctx)
 	if err := r.restoreRecords(ctx); err != nil {
 		return fmt.Errorf("%w; run the same command again to resume", err)
+	}
+	if err := r.restoreApplications(ctx, cluster); err != nil {
+		return fmt.Errorf("%w; run the command again to resume", err)
 	}
 	if err := r.release(ctx); err != nil {
 		return fmt.Errorf("%w; run the same command again to resume", err)
@@ -192,10 +197,15 @@ func (r *restoreRun) release(ctx context.Context) (err error) {
 // commitPositions holds back the topics of a group whose positions it cannot set. Once they are released, no
 // restore could.
 func (r *restoreRun) commitPositions(ctx context.Context) {
-	var offsets []destination.Offset
+	var offsets, shareOffsets []destination.Offset
 	topicsOf := map[string][]*topicRestore{}
 	for _, t := range r.pending() {
 		for _, p := range t.partitions {
+			for group, position := range p.saved.ShareGroups {
+				offset := max(min(position.Offset, p.goal), p.saved.Start)
+				shareOffsets = append(shareOffsets, destination.Offset{Target: p.target, Group: group, Offset: offset})
+				topicsOf[group] = append(topicsOf[group], t)
+			}
 			for group, position := range p.saved.Groups {
 				offsets = append(offsets, destination.Offset{
 					Target: p.target, Group: group,
@@ -205,7 +215,9 @@ func (r *restoreRun) commitPositions(ctx context.Context) {
 			}
 		}
 	}
-	for _, result := range r.writer.CommitOffsets(ctx, mirrortag.Sealed, offsets) {
+	results := r.writer.CommitOffsets(ctx, mirrortag.Sealed, offsets)
+	results = append(results, r.writer.SetShareOffsets(ctx, mirrortag.Sealed, shareOffsets)...)
+	for _, result := range results {
 		if result.Err == nil {
 			r.result.Groups++
 			continue

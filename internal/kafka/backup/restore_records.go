@@ -132,7 +132,7 @@ func (s *replay) usePack(ctx context.Context, pack pack) error {
 			continue
 		}
 		if !p.topic.exists {
-			p.topic.expiry.Add(e, p.saved.Groups, time.Now())
+			p.topic.expiry.Add(e, p.saved.AllGroups(), time.Now())
 		}
 		if _, waits := s.unwritten[p]; waits {
 			s.flush(ctx)

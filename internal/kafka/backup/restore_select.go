@@ -118,7 +118,7 @@ func (r *restoreRun) selectTopics(ctx context.Context, mirrors []destination.Mir
 	for _, omission := range r.manifest.Omissions {
 		r.repo.Notice(omission)
 	}
-	if r.manifest.Topic(schemalog.Topic) != nil && !r.selects(schemalog.Topic) {
+	if r.NoSchemas && r.manifest.Topic(schemalog.Topic) != nil && !r.selects(schemalog.Topic) {
 		r.repo.Notice("--topics leaves out _schemas, which holds the schemas that records may refer to")
 	}
 	return nil

@@ -30,7 +30,7 @@ func (r *restoreRun) planUntil(ctx context.Context, c *catalog, last *backupfile
 	case r.Backup != "":
 		base, ids = backup.SharedPart(base, last, false), []backupfile.ID{last.ID}
 	}
-	r.timeline = backup.NewTimeline(r.Until, base, r.selects)
+	r.timeline = backup.NewTimeline(r.Until, base, r.reads)
 	first := base
 	for _, id := range ids {
 		if r.timeline.IsComplete() {

@@ -8,6 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/kafka/broker/serving"
 	"github.com/kalda/kalda/internal/kafka/wire"
@@ -17,6 +18,8 @@ import (
 // being initialized, the share coordinators initialize them with the new offsets, and the group coordinator
 // records the results.
 func (b *Broker) serveAlterShareGroupOffsets(r *wire.Request, req *kmsg.AlterShareGroupOffsetsRequest) {
+	b.mirrorFence.Lock() // A copier's request is fenced like its OffsetCommit.
+	defer b.mirrorFence.Unlock()
 	client := b.permissions(r)
 	img := b.Image()
 	resp := kmsg.NewPtrAlterShareGroupOffsetsResponse()
@@ -41,11 +44,17 @@ func (b *Broker) serveAlterShareGroupOffsets(r *wire.Request, req *kmsg.AlterSha
 		if lookup.Topic != nil {
 			out.TopicID = lookup.Topic.ID
 		}
+		expected := mirrortag.Expected(&t.UnknownTags)
+		fenced := expected.State != mirrortag.None && expected != img.Mirror(t.Topic)
 		out.Partitions = make([]kmsg.AlterShareGroupOffsetsResponseTopicPartition, len(t.Partitions))
 		for j, p := range t.Partitions {
 			out.Partitions[j].Partition = p.Partition
 			if lookup.Code == kerr.TopicAuthorizationFailed {
 				out.Partitions[j].ErrorCode, out.Partitions[j].ErrorMessage = denialFields(lookup.Code)
+				continue
+			}
+			if fenced {
+				out.Partitions[j].ErrorCode = int16(kerr.PolicyViolation)
 				continue
 			}
 			results = append(results, &out.Partitions[j])

@@ -27,6 +27,10 @@ func (c *copier) catchUpOnce(ctx context.Context) error {
 		return err
 	}
 	err := c.retry(ctx, copyGroups, func() error { return c.syncGroups(ctx) })
+	err = cmp.Or(err, c.retry(ctx, saveApplications, func() error { return c.followApplications(ctx) }))
+	if err == nil {
+		err = c.retry(ctx, copyShareGroups, func() error { return c.syncShareGroups(ctx) })
+	}
 	return cmp.Or(c.report().Err(), err, c.report().Verdict())
 }
 

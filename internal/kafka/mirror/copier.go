@@ -58,6 +58,9 @@ type copier struct {
 	groupsNamed bool              // The operator has been told which groups are copied; belongs to syncGroups.
 	skipped     map[string]string // why some groups are left as they are; belongs to syncGroups
 
+	applications  applications
+	shareOutcomes map[string]string // what the operator has been told; belongs to setShareGroups
+
 	mu      sync.Mutex // never held during a request
 	topics  map[string]*topic
 	started bool // The topics have been compared once.
@@ -117,7 +120,14 @@ func (c *copier) followForEver(ctx context.Context) error {
 	if len(c.report().Topics) == 0 {
 		c.noticef("Waiting, because %v.", errNoTopics)
 	}
+	var loops sync.WaitGroup
+	loops.Go(func() {
+		c.problems.note(saveApplications, c.followApplications(ctx)) // The first records need their schemas.
+		c.repeat(ctx, saveApplications, nil, c.followApplications)
+	})
+	loops.Go(func() { c.repeat(ctx, copyShareGroups, nil, c.syncShareGroups) })
 	c.repeat(ctx, copyGroups, nil, c.syncGroups)
+	loops.Wait()
 	return nil
 }
 

@@ -36,7 +36,8 @@ func Failover(ctx context.Context, config Config) (Report, error) {
 		return s.reportStandby(v), errNoStandby
 	}
 	if len(topics) == 0 {
-		return s.reportStandby(v), s.awaitWritable(ctx, v.topics)
+		transferErr := s.transferForFailover(ctx, v.topics)
+		return s.reportStandby(v), errors.Join(s.awaitWritable(ctx, v.topics), transferErr)
 	}
 	for _, t := range v.topics {
 		if first := v.topics[0]; t.Setting.Source.Cluster != first.Setting.Source.Cluster {
@@ -64,10 +65,11 @@ func Failover(ctx context.Context, config Config) (Report, error) {
 	if v.cluster != "" {
 		s.noticef("The source still answers. From now on its records are not copied, so keep clients away from it.")
 	}
+	transferErr := s.transferForFailover(ctx, topics)
 	if err := s.failOver(ctx, topics); err != nil {
 		return Report{}, fmt.Errorf("%w; run the command again to finish", err)
 	}
-	return s.reportStandby(v), nil
+	return s.reportStandby(v), transferErr
 }
 
 func (s *session) failOver(ctx context.Context, topics []*topic) error {
@@ -165,6 +167,7 @@ func (s *session) release(ctx context.Context, topics []*topic, copies sealedCop
 	}
 	for _, t := range topics {
 		statuses = append(statuses, batch.Record{Key: []byte(t.Name)})
+		checkpoints = append(checkpoints, s.journal.itemChanges(t.Name, mirrorlog.SectionShareOffsets, nil)...)
 		for _, p := range t.partitions {
 			checkpoints = append(checkpoints, journalRecord(mirrorlog.KindCheckpoint, p.Partition, nil),
 				journalRecord(mirrorlog.KindStop, p.Partition, nil))

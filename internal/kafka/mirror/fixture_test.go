@@ -21,6 +21,7 @@ import (
 	core "github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/kafka/mirror"
 	"github.com/kalda/kalda/internal/kafka/mirror/source"
+	"github.com/kalda/kalda/internal/testing/appstest"
 	"github.com/kalda/kalda/internal/testing/clustertest"
 )
 
@@ -40,6 +41,7 @@ type site struct {
 }
 
 func newSite(t *testing.T, id string, brokers int, properties ...string) *site {
+	properties = slices.Concat(appstest.ShareProperties, properties)
 	c := clustertest.New(t, clustertest.Config{
 		Combined: 1, Brokers: brokers - 1, ClusterID: id,
 		Properties: append([]string{

@@ -33,6 +33,7 @@ type journal struct {
 	checkpoints map[mirror.Partition]mirrorlog.Checkpoint
 	stops       map[mirror.Partition]mirrorlog.Stop
 	positions   map[groupPartition]mirrorlog.Position
+	items       map[mirrorlog.Scope]items
 }
 
 func newJournal(client *kgo.Client) *journal {
@@ -45,6 +46,7 @@ func newJournal(client *kgo.Client) *journal {
 		checkpoints: map[mirror.Partition]mirrorlog.Checkpoint{},
 		stops:       map[mirror.Partition]mirrorlog.Stop{},
 		positions:   map[groupPartition]mirrorlog.Position{},
+		items:       map[mirrorlog.Scope]items{},
 	}
 }
 
@@ -70,6 +72,8 @@ func (j *journal) apply(partition int32, r *batch.Record) error {
 		err = store(j.stops, p, r.Value, mirrorlog.DecodeStop)
 	case mirrorlog.KindPromotion:
 		err = store(j.promotions, key.Topic, r.Value, mirrorlog.DecodePromotion)
+	case mirrorlog.KindItem:
+		j.applyItem(r)
 	case mirrorlog.KindPosition:
 		err = store(j.positions, groupPartition{key.Group, p}, r.Value, mirrorlog.DecodePosition)
 	}

@@ -137,6 +137,9 @@ func (c *copier) switchOver(ctx context.Context) error {
 		ends[p.Partition] = mirror.Offsets{HighWatermark: p.position.Offset}
 	}
 	topics = slices.DeleteFunc(topics, func(t *topic) bool { return t.state != StateMirroring })
+	if err := c.transferForPromotion(ctx, topics); err != nil {
+		return err
+	}
 	c.noticef("Everything is copied. Sealing the topics.")
 	copies, err := c.seal(ctx, topics)
 	if err == nil {
@@ -186,8 +189,11 @@ func (c *copier) commitFinalOffsets(ctx context.Context, ends sourceEnds, copies
 	if err != nil {
 		return err
 	}
+	if err := c.setFinalShareGroups(ctx); err != nil {
+		return err
+	}
 	c.nameGroups(groups)
-	if len(groups) == 0 {
+	if len(groups)+len(c.shareOutcomes) == 0 {
 		c.noticef("No group that the source's user may describe has positions in these topics.")
 	}
 	return c.checkEnds(ctx, ends) // The commits can have taken a while.
@@ -199,7 +205,11 @@ func (c *copier) checkSource(ctx context.Context, ends sourceEnds) (groups []mir
 		return nil, err
 	}
 	var unstable error
+	var shareGroups []mirror.Group
 	err = c.retry(ctx, readSource, func() (err error) {
+		if shareGroups, err = c.readShareGroups(ctx); err != nil {
+			return err
+		}
 		// Only the transactions of groups that read these topics matter.
 		if groups, err = source.GroupsSoFar(ctx, c.from, c.Groups); err != nil {
 			return err
@@ -218,7 +228,7 @@ func (c *copier) checkSource(ctx context.Context, ends sourceEnds) (groups []mir
 		return err
 	})
 	var active []string
-	for _, g := range groups {
+	for _, g := range slices.Concat(groups, shareGroups) {
 		if g.Active() && !c.IgnoreActiveGroups {
 			active = append(active, g.Name)
 		}

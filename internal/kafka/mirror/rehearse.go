@@ -39,6 +39,7 @@ func (s *session) rehearse(ctx context.Context, v *standby) (Report, error) {
 	}
 	r := s.reportStandby(v)
 	r.DryRun = true
+	r.LeftBehind = s.leftBehind(ctx, topics)
 	var unfinished error
 	for i, t := range r.Topics {
 		decision, ok := decisions[t.Name]

@@ -32,6 +32,8 @@ type Report struct {
 	Bytes int64 `json:"copiedBytes"`
 	// SourceError says why the source's ends are only the last that a mirror has seen.
 	SourceError string `json:"sourceError,omitempty"`
+	// LeftBehind names what a switch will not copy, such as passwords. Only Status and a dry run fill it.
+	LeftBehind []string `json:"leftBehind,omitempty"`
 	// DryRun means that the topics show what a failover would lose.
 	DryRun bool `json:"dryRun,omitempty"`
 }
@@ -157,7 +159,7 @@ func (c *copier) reportTopic(t *topic) TopicReport {
 		r.Heartbeat = time.Now()
 	}
 	if t.state == StateMirroring && r.Omission == "" {
-		r.Problem = cmp.Or(c.problems.describe(followTopics), r.Problem, c.problems.describe(copyGroups))
+		r.Problem = cmp.Or(c.problems.describe(followTopics), r.Problem, c.problems.describe(copyGroups, copyShareGroups, saveApplications))
 	}
 	return r.judged(cmp.Or(c.followingSince, r.Heartbeat)) // Another command returns its own errors.
 }

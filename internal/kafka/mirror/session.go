@@ -46,6 +46,8 @@ type Config struct {
 	Once bool
 	// IgnoreActiveGroups lets Promote go on although groups have members on the source.
 	IgnoreActiveGroups bool
+	// NoSchemas leaves the destination's registry alone, unless Topics selects _schemas.
+	NoSchemas bool
 	// DryRun lets Failover make its checks and its report, but change nothing.
 	DryRun bool
 	// KeepRetention lets a copy's old records expire right after Failover.
@@ -212,7 +214,7 @@ func (s *session) sourceTopics(ctx context.Context) (string, map[string]*mirror.
 			topics[t.Name] = &t
 		}
 	}
-	return cluster.ID, topics, err
+	return cluster.ID, topics, cmp.Or(err, s.dropFilledRegistry(ctx, cluster.ID, topics))
 }
 
 // destinationTopics returns the selected topics of the destination, also the ordinary ones. It then reads the

@@ -55,7 +55,9 @@ func (s *session) status(ctx context.Context) (Report, error) {
 		}
 	}
 	s.glanceAtSource(ctx, v)
-	return s.reportStandby(v), nil
+	r := s.reportStandby(v)
+	r.LeftBehind = s.leftBehind(ctx, v.unreleased())
+	return r, nil
 }
 
 // standby is what the destination knows of the selected topics, without a copier.

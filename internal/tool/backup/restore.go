@@ -28,7 +28,8 @@ func Restore(env *cli.Env, args []string) int {
 		opt.Value("replication-factor", "count", "Replicas of each partition (default: as many as it had, as far as there are brokers)."),
 		{Name: "acls", Help: "Create the backup's ACLs even if the cluster is in use, and fail if it has no authorizer."},
 		{Name: "no-acls", Help: "Create no ACLs."},
-		{Name: "no-groups", Help: "Restore no groups' positions."},
+		{Name: "no-groups", Help: "Restore no groups' positions or settings."},
+		{Name: "no-schemas", Help: "Add no schemas to the destination's registry when --topics leaves out _schemas."},
 		{Name: "keep-retention", Help: "Restore retention.ms and retention.bytes even if they delete restored records at once."},
 		{Name: "skip-damaged", Help: "Restore what there is of partitions that are not whole, and open their topics."},
 	})
@@ -56,7 +57,7 @@ func (c *commandRun) restoreOptions() backup.RestoreOptions {
 		ReplicationFactor: int16(c.number("replication-factor", 1, math.MaxInt16)),
 
 		NoGroups: c.Has("no-groups"), KeepRetention: c.Has("keep-retention"), SkipDamaged: c.Has("skip-damaged"),
-		Rate: c.rate(), Timeout: c.timeout(),
+		NoSchemas: c.Has("no-schemas"), Rate: c.rate(), Timeout: c.timeout(),
 	}
 	if selects, excludes := o.Topics, c.topicFilter("exclude-topics"); excludes != nil {
 		o.Topics = func(name string) bool { return (selects == nil || selects(name)) && !excludes(name) }

@@ -49,6 +49,7 @@ func newSpec() *opt.Spec {
 		opt.Value("replication-factor", "count", "Replicas of new topics, at most the number of brokers (default: the source's, or the destination's default if the source has one replica)."),
 		opt.Value("metrics-address", "host:port", "Serve Prometheus metrics at /metrics on this address while copying."),
 		opt.Value("accept-gap", "regex", "Topics that go on after a gap that an earlier run has reported. What the source has deleted stays missing."),
+		{Name: "no-schemas", Help: "Add no schemas to the destination's registry when --topics leaves out _schemas."},
 		{Name: "ignore-active-groups", Help: "Promote although groups have members on the source. They may read records twice."},
 		{Name: "dry-run", Help: "With failover: make its checks and say what would be lost, but keep the standby."},
 		{Name: "keep-retention", Help: "With failover: let the old records of a stopped or outdated copy expire at once."},
@@ -126,7 +127,7 @@ func parseConfig(o *opt.Options) (config mirror.Config, err error) {
 	}
 	config = mirror.Config{
 		Topics: filter("topics"), Groups: filter("groups"), AcceptGap: matcher("accept-gap", false),
-		Once: o.Has("once"), IgnoreActiveGroups: o.Has("ignore-active-groups"),
+		Once: o.Has("once"), IgnoreActiveGroups: o.Has("ignore-active-groups"), NoSchemas: o.Has("no-schemas"),
 		DryRun: o.Has("dry-run"), KeepRetention: o.Has("keep-retention"), Expected: matcher("topics", false),
 		Rate:              number("throttle", 0, 1e12),
 		ReplicationFactor: int16(number("replication-factor", 1, math.MaxInt16)),

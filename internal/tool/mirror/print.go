@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/format/mirrorlog"
+	"github.com/kalda/kalda/internal/format/printable"
 	"github.com/kalda/kalda/internal/kafka/mirror"
 	"github.com/kalda/kalda/internal/tool/cli"
 )
@@ -47,6 +48,9 @@ func printReport(w io.Writer, r mirror.Report, now time.Time) {
 	}
 	if r.SourceError != "" {
 		fmt.Fprintf(w, "The lag is the last that a mirror saw, because the present one needs the source (%s).\n", r.SourceError)
+	}
+	for _, line := range r.LeftBehind {
+		fmt.Fprintf(w, "A switch will not copy %s.\n", printable.Line(line))
 	}
 	var advice []string
 	for _, t := range r.Topics {

@@ -47,6 +47,14 @@ type groupJob struct {
 // topics have the given state, so a slow copier cannot move a group after the seal. The results are sorted
 // by group.
 func (w *Writer) CommitOffsets(ctx context.Context, state mirrortag.State, offsets []Offset) []GroupResult {
+	return w.setOffsets(ctx, state, offsets, w.commit)
+}
+
+// offsetSender sends one request with sorted offsets of one group.
+type offsetSender func(context.Context, mirrortag.State, []Offset) error
+
+func (w *Writer) setOffsets(ctx context.Context, state mirrortag.State, offsets []Offset, send offsetSender,
+) []GroupResult {
 	jobs := w.clamp(ctx, state, offsets)
 	results := make([]GroupResult, len(jobs))
 	slots := make(chan struct{}, parallelCommits)
@@ -60,7 +68,7 @@ func (w *Writer) CommitOffsets(ctx context.Context, state mirrortag.State, offse
 		slots <- struct{}{}
 		committing.Go(func() {
 			defer func() { <-slots }()
-			err := w.commitGroup(ctx, state, jobs[group].offsets)
+			err := commitGroup(ctx, state, jobs[group].offsets, send)
 			if err == nil || Permanent(err) {
 				stalled.Reset(2 * patience)
 			}
@@ -107,11 +115,12 @@ func (r Result) requireState(state mirrortag.State) error {
 	return r.Err
 }
 
-func (w *Writer) commitGroup(ctx context.Context, state mirrortag.State, offsets []Offset) (refused error) {
+func commitGroup(ctx context.Context, state mirrortag.State, offsets []Offset, send offsetSender) error {
+	var refused error
 	slices.SortStableFunc(offsets, func(a, b Offset) int { return a.Partition.Compare(b.Partition) })
 	size := func(o Offset) int { return len(o.Group) + len(o.Partition.Topic) + len(o.Metadata) }
 	for _, run := range chunkBy(offsets, maxCommitBytes, size) {
-		err := retry(ctx, func() error { return w.commit(ctx, state, run) })
+		err := retry(ctx, func() error { return send(ctx, state, run) })
 		if err != nil && !Permanent(err) {
 			return err
 		}

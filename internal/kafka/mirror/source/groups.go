@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -83,6 +82,7 @@ func (l *groupListing) read(ctx context.Context, client *kgo.Client) ([]mirror.G
 // groupListing collects groups from all brokers, over several attempts.
 type groupListing struct {
 	requireStable bool
+	share         bool // It reads the share groups, instead of all others.
 
 	mu       sync.Mutex
 	wanted   func(string) bool
@@ -142,13 +142,20 @@ func (l *groupListing) fail(err error) {
 }
 
 func (l *groupListing) readBroker(ctx context.Context, to kmsg.Requestor) error {
-	listed, err := kmsg.NewPtrListGroupsRequest().RequestWith(ctx, broker{to: to})
+	req := kmsg.NewPtrListGroupsRequest()
+	fetch := func(ctx context.Context, names []string) ([]kmsg.OffsetFetchResponseGroup, error) {
+		return broker{to, offsetNamesUntil}.fetchOffsets(ctx, names, l.requireStable)
+	}
+	if l.share {
+		req.TypesFilter, fetch = []string{"share"}, broker{to: to}.fetchShareOffsets
+	}
+	listed, err := req.RequestWith(ctx, broker{to: to})
 	if err != nil {
 		return err
 	}
 	states := l.selectGroups(listed.Groups)
 	for names := range slices.Chunk(slices.Sorted(maps.Keys(states)), groupsPerRoundTrip) {
-		answers, err := broker{to, offsetNamesUntil}.fetchOffsets(ctx, names, l.requireStable)
+		answers, err := fetch(ctx, names)
 		if err != nil {
 			return err
 		}
@@ -165,7 +172,7 @@ func (l *groupListing) selectGroups(listed []kmsg.ListGroupsResponseGroup) map[s
 	defer l.mu.Unlock()
 	states := map[string]string{}
 	for _, g := range listed {
-		if strings.EqualFold(g.GroupType, "share") || l.wanted != nil && !l.wanted(g.Group) {
+		if isShareGroup(g) != l.share || l.wanted != nil && !l.wanted(g.Group) {
 			continue
 		}
 		l.listed[g.Group]++
@@ -187,7 +194,7 @@ func (l *groupListing) add(answer kmsg.OffsetFetchResponseGroup, state string) {
 			switch err := kerr.ErrorForCode(p.ErrorCode); {
 			case err != nil && !isDenied(err):
 				failure = err
-			case err == nil && p.Offset >= 0:
+			case err == nil && (p.Offset >= 0 || l.share):
 				group.Offsets = append(group.Offsets, mirror.GroupOffset{
 					Partition: mirror.Partition{Topic: t.Topic, Index: p.Partition},
 					Offset:    p.Offset, Metadata: *cmp.Or(p.Metadata, new("")),

@@ -1,0 +1,172 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/core/subjects"
+	"github.com/kalda/kalda/internal/format/appstate"
+	"github.com/kalda/kalda/internal/format/mirrorlog"
+	"github.com/kalda/kalda/internal/format/schemalog"
+	"github.com/kalda/kalda/internal/kafka/mirror/apps"
+	"github.com/kalda/kalda/internal/kafka/mirror/destination"
+	"github.com/kalda/kalda/internal/kafka/mirror/source"
+)
+
+const (
+	transferApplications task = "give the destination the source's schemas and quotas"
+
+	// transferTimeout bounds how long schemas and quotas hold up a failover or a status.
+	transferTimeout = 30 * time.Second
+)
+
+func (s *session) savedState(cluster string) appstate.State {
+	return appstate.State{
+		Settings: decodeItems[appstate.Setting](s.journal.itemsOf(cluster, mirrorlog.SectionSettings)),
+		Notes:    decodeItems[appstate.Note](s.journal.itemsOf(cluster, mirrorlog.SectionNotes)),
+	}
+}
+
+// savedTransfer returns the transfer of what the journal holds for some topics of a source.
+func (s *session) savedTransfer(cluster string, topics []*topic) apps.Transfer {
+	transfer := apps.Transfer{
+		Client: s.to, State: s.savedState(cluster), Groups: s.Groups, Topics: map[string]bool{},
+	}
+	for _, t := range topics {
+		transfer.Topics[t.Name] = true
+	}
+	transfer.IsCopy = func(t mirror.Topic) bool {
+		found := destination.Mirror{Name: t.Name, ID: t.ID}
+		if done, promoted := s.journal.promotion(found); promoted {
+			return done.Cluster == cluster
+		}
+		return transfer.Topics[t.Name] // A default quota would also slow the mirror of the remaining topics.
+	}
+	if !s.NoSchemas && !transfer.Topics[schemalog.Topic] {
+		transfer.Schemas = new(subjects.State)
+		for key, value := range s.journal.itemsOf(cluster, mirrorlog.SectionSchemas) {
+			_ = transfer.Schemas.Apply(schemalog.Record{Key: []byte(key), Value: []byte(value)}) // It was exported.
+		}
+	}
+	return transfer
+}
+
+// leftBehind names what a switch of the topics would not bring along.
+func (s *session) leftBehind(ctx context.Context, topics []*topic) []string {
+	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
+	defer cancel()
+	bySource := map[string][]*topic{}
+	for _, t := range topics {
+		bySource[t.Setting.Source.Cluster] = append(bySource[t.Setting.Source.Cluster], t)
+	}
+	var notes []appstate.Note
+	for cluster, topics := range bySource {
+		transfer := s.savedTransfer(cluster, topics)
+		transfer.DryRun = true
+		result, err := transfer.Run(ctx)
+		notes = append(notes, result.Notes...)
+		if err != nil {
+			notes = append(notes, appstate.Note{What: "what could not be checked", Name: err.Error()})
+		}
+	}
+	return appstate.Lines(notes)
+}
+
+// transferForPromotion reads the source once more. It changes nothing if records would be misread.
+func (c *copier) transferForPromotion(ctx context.Context, topics []*topic) error {
+	if len(topics) == 0 {
+		return nil
+	}
+	var transfer apps.Transfer
+	var preview apps.Result
+	err := c.retry(ctx, transferApplications, func() (err error) {
+		if err := c.followApplications(ctx); err != nil {
+			return err
+		}
+		if err := c.journal.refresh(ctx); err != nil {
+			return err
+		}
+		transfer = c.savedTransfer(c.cluster, topics)
+		if registry := &c.applications.registry; transfer.Schemas != nil && registry.End > 0 {
+			transfer.Schemas = &registry.State // The journal lacks very large schemas.
+		}
+		dryRun := transfer
+		dryRun.DryRun = true
+		preview, err = dryRun.Run(ctx)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if len(preview.Misread) > 0 {
+		c.announceTransfer(preview)
+		return fmt.Errorf("the destination's registry would decode the records of %s with other schemas. Let their clients keep their own registry, and add --no-schemas",
+			abbreviate(slices.Sorted(maps.Keys(preview.Misread))))
+	}
+	return c.runTransfer(ctx, c.cluster, transfer)
+}
+
+// transferForFailover gives up after transferTimeout, so that the producers can start. It also runs for topics
+// that have failed over already, and so a second failover makes up for that.
+func (s *session) transferForFailover(ctx context.Context, topics []*topic) error {
+	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
+	defer cancel()
+	topics = slices.DeleteFunc(slices.Clone(topics), func(t *topic) bool {
+		done, decided := s.journal.promotion(t.Mirror)
+		return decided && !done.Failover
+	})
+	if len(topics) == 0 {
+		return nil
+	}
+	cluster := topics[0].Setting.Source.Cluster
+	if err := s.runTransfer(ctx, cluster, s.savedTransfer(cluster, topics)); err != nil {
+		return fmt.Errorf("%w. The topics take writes, but run the command again before you register a schema", err)
+	}
+	return nil
+}
+
+func (s *session) runTransfer(ctx context.Context, cluster string, transfer apps.Transfer) error {
+	var result apps.Result
+	var filled items
+	err := s.retry(ctx, transferApplications, func() (err error) {
+		result, err = transfer.Run(ctx)
+		if result.FilledRegistry != (mirror.TopicID{}) {
+			filled = items{schemalog.Topic: result.FilledRegistry.String()}
+		}
+		if err != nil || filled == nil {
+			return err
+		}
+		records := s.journal.itemChanges(cluster, mirrorlog.SectionRegistry, filled)
+		return s.journal.write(ctx, mirrorlog.CheckpointPartition, records)
+	})
+	s.announceTransfer(result)
+	return err
+}
+
+func (s *session) announceTransfer(r apps.Result) {
+	if r.Schemas+r.Settings > 0 {
+		s.noticef("Added schemas: %d. Added quotas and groups' settings: %d.", r.Schemas, r.Settings)
+	}
+	for _, line := range appstate.Lines(r.Notes) {
+		s.noticef("Not copied: %s.", line)
+	}
+}
+
+// dropFilledRegistry deselects _schemas if an earlier switch has filled the destination's from this source.
+// That topic can no longer become a mirror, so further schemas arrive in the same way as the first.
+func (s *session) dropFilledRegistry(ctx context.Context, cluster string, selected map[string]*mirror.Topic,
+) error {
+	filled := s.journal.item(cluster, mirrorlog.SectionRegistry, schemalog.Topic)
+	if filled == "" || selected[schemalog.Topic] == nil {
+		return nil
+	}
+	present, err := source.Describe(ctx, s.to)
+	if slices.ContainsFunc(present.Topics, func(t mirror.Topic) bool { return t.ID.String() == filled }) {
+		delete(selected, schemalog.Topic)
+	}
+	return err
+}

@@ -1,0 +1,38 @@
+package destination
+
+import (
+	"context"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/schemalog"
+)
+
+// maxSchemaBytes bounds a batch of schemas before its compression, unless a single one is larger.
+const maxSchemaBytes = 256 << 10
+
+// AppendSchemas writes to the destination's own _schemas as its registry does: only if the log still has the
+// end that the records were planned for. Otherwise it returns ErrEndMoved.
+func (w *Writer) AppendSchemas(ctx context.Context, end int64, records []schemalog.Record) error {
+	target := Target{Partition: mirror.Partition{Topic: schemalog.Topic}}
+	for _, run := range chunkBy(records, maxSchemaBytes, func(r schemalog.Record) int { return len(r.Value) }) {
+		list := make([]batch.Record, len(run))
+		for i, r := range run {
+			list[i] = batch.Record{OffsetDelta: int32(i), Key: r.Key, Value: r.Value}
+		}
+		header := batch.MetaWithoutProducer(0, -1, time.Now().UnixMilli())
+		header.Codec = batch.Gzip
+		built, err := batch.Build(nil, header, list)
+		if err != nil {
+			return err
+		}
+		var result Result
+		w.exchangeAll(ctx, []*exchange{{Target: target, end: end, records: built, result: &result}})
+		if result.Err != nil {
+			return result.Err
+		}
+		end += int64(len(run))
+	}
+	return nil
+}
