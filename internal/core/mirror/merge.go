@@ -3,8 +3,8 @@ package mirror
 import "github.com/kalda/kalda/internal/format/appstate"
 
 // PlanSettings chooses which of a source's quotas and groups' settings a destination gets, and names the
-// others. It only adds. A destination that is shared with other applications gets no default quota, since that
-// would limit them too.
+// others. It only adds. A destination that is shared with other applications gets no default quota, since
+// that would limit them too.
 func PlanSettings(source, present []appstate.Setting, shared bool,
 ) (additions []appstate.Setting, notes []appstate.Note) {
 	values := map[string]string{}

@@ -13,8 +13,8 @@ const (
 	// KeyTiered is the setting that enables tiered storage.
 	KeyTiered = "remote.storage.enable"
 
-	// foreverMs stands for "never" in a setting that has no such value. It is 1,000 years, so that adding it to a
-	// timestamp cannot overflow.
+	// foreverMs stands for "never" in a setting that has no such value. It is 1,000 years, so that adding it to
+	// a timestamp cannot overflow.
 	foreverMs = "31536000000000"
 	// sameAsTotal is the value of local.retention.* that fits any total retention.
 	sameAsTotal = "-2"

@@ -26,8 +26,8 @@ func TopicOf(subject string) string {
 	return ""
 }
 
-// PlanMerge adds the schemas of another registry that records of the selected topics may use: all but those of
-// other topics. It changes no id, version or setting that this registry has or has deleted.
+// PlanMerge adds the schemas of another registry that records of the selected topics may use: all but those
+// of other topics. It changes no id, version or setting that this registry has or has deleted.
 func (s *State) PlanMerge(other *State, selects func(topic string) bool) Merge {
 	m := merger{into: s.Copy(), from: other, resolves: map[*Version]bool{}, continues: map[string]bool{}}
 	for v := range withPrefix(&other.versions, "") {

@@ -16,8 +16,9 @@ import (
 	"github.com/kalda/kalda/internal/kafka/mirror/apps"
 )
 
-// A mirror saves the source's quotas, groups' settings and schemas in the journal, where a failover finds them.
-// It saves all that it sees, so that mirrors of different topics agree. applications_transfer.go uses them.
+// A mirror saves the source's quotas, groups' settings and schemas in the journal, where a failover finds
+// them. It saves all that it sees, so that mirrors of different topics agree. applications_transfer.go uses
+// them.
 
 const (
 	saveApplications task = "save the source's schemas and quotas"
@@ -137,8 +138,9 @@ func (c *copier) writeApplications(ctx context.Context, schemasComplete bool) er
 		const what = "schemas that are too large for a failover, unless you mirror _schemas"
 		notes = append(notes, appstate.Note{What: what, Name: printable.Name(key.Subject)})
 	}
+	settings := encodeItems(a.state.Settings, appstate.Setting.Name)
 	records := slices.Concat(
-		c.journal.itemChanges(c.cluster, mirrorlog.SectionSettings, encodeItems(a.state.Settings, appstate.Setting.Name)),
+		c.journal.itemChanges(c.cluster, mirrorlog.SectionSettings, settings),
 		c.journal.itemChanges(c.cluster, mirrorlog.SectionNotes, encodeItems(notes, noteName)),
 	)
 	if schemasComplete && a.registry.End > 0 { // If the source has lost its registry, the saved one is the last.

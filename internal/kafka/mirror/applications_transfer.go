@@ -110,8 +110,8 @@ func (c *copier) transferForPromotion(ctx context.Context, topics []*topic) erro
 	return c.runTransfer(ctx, c.cluster, transfer)
 }
 
-// transferForFailover gives up after transferTimeout, so that the producers can start. It also runs for topics
-// that have failed over already, and so a second failover makes up for that.
+// transferForFailover gives up after transferTimeout, so that the producers can start. It also runs for
+// topics that have failed over already, and so a second failover makes up for that.
 func (s *session) transferForFailover(ctx context.Context, topics []*topic) error {
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()

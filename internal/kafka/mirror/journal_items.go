@@ -38,7 +38,8 @@ func (j *journal) itemsOf(owner string, section mirrorlog.Section) items {
 }
 
 // itemChanges returns the records after which a scope holds exactly the wanted items.
-func (j *journal) itemChanges(owner string, section mirrorlog.Section, wanted items) (records []batch.Record) {
+func (j *journal) itemChanges(owner string, section mirrorlog.Section, wanted items) []batch.Record {
+	var records []batch.Record
 	scope, saved := mirrorlog.Scope{Owner: owner, Section: section}, j.itemsOf(owner, section)
 	for name, value := range wanted {
 		if saved[name] != value {

@@ -159,7 +159,8 @@ func (c *copier) reportTopic(t *topic) TopicReport {
 		r.Heartbeat = time.Now()
 	}
 	if t.state == StateMirroring && r.Omission == "" {
-		r.Problem = cmp.Or(c.problems.describe(followTopics), r.Problem, c.problems.describe(copyGroups, copyShareGroups, saveApplications))
+		besideRecords := c.problems.describe(copyGroups, copyShareGroups, saveApplications)
+		r.Problem = cmp.Or(c.problems.describe(followTopics), r.Problem, besideRecords)
 	}
 	return r.judged(cmp.Or(c.followingSince, r.Heartbeat)) // Another command returns its own errors.
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/kalda/kalda/internal/kafka/mirror/source"
 )
 
-// A share group's position is its start offset, below which every record is done. No request tells which later
-// records are done too, so the destination delivers those again.
+// A share group's position is its start offset, below which every record is done. No request tells which
+// later records are done too, so the destination delivers those again.
 
 const copyShareGroups task = "copy the share groups' positions"
 

@@ -1,8 +1,8 @@
 package partition
 
 // A mirror or a restore can write years of a tiered topic within hours, and faster than the store takes them.
-// So each replica uploads and deletes a copy's segments as they fill, instead of at the usual intervals. If the
-// disk fills all the same, the leader makes the copier wait.
+// So each replica uploads and deletes a copy's segments as they fill, instead of at the usual intervals. If
+// the disk fills all the same, the leader makes the copier wait.
 
 // PacingDir is a Dir that can keep up with a tiered copy.
 type PacingDir interface {

@@ -103,9 +103,10 @@ func (s Site) Settings() string {
 
 // SetShareOffset moves a share group in partition 0 of t.
 func (s Site) SetShareOffset(group string, offset int64) {
-	req := &kmsg.AlterShareGroupOffsetsRequest{GroupID: group, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{{
+	req := &kmsg.AlterShareGroupOffsetsRequest{GroupID: group}
+	req.Topics = []kmsg.AlterShareGroupOffsetsRequestTopic{{
 		Topic: "t", Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: offset}},
-	}}}
+	}}
 	s.cluster.Eventually(func(ctx context.Context) error {
 		resp, err := req.RequestWith(ctx, s.client)
 		if err != nil {

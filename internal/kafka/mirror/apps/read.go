@@ -77,7 +77,8 @@ func isAny(err error, codes ...error) bool {
 }
 
 func isDenied(err error) bool {
-	return isAny(err, kerr.ClusterAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.TopicAuthorizationFailed)
+	return isAny(err,
+		kerr.ClusterAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.TopicAuthorizationFailed)
 }
 
 // isAbsent reports whether a request has failed because the cluster or its listener lacks the feature.

@@ -12,11 +12,13 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// ErrUploading means that a tiered partition takes no more records until it has moved older ones off its disk.
+// ErrUploading means that a tiered partition takes no more records until it has moved older ones off its
+// disk.
 var ErrUploading = errors.New("the destination's disk is over half full, so it first uploads older records to tiered storage")
 
-// enableTiering tiers the copies of tiered topics. It does so only once, because the local retention must suit
-// the destination's disks: an operator may change it there, or set remote.storage.enable=false beforehand.
+// enableTiering tiers the copies of tiered topics. It does so only once, because the local retention must
+// suit the destination's disks: an operator may change it there, or set remote.storage.enable=false
+// beforehand.
 func (w *Writer) enableTiering(ctx context.Context, jobs []*topicJob) {
 	plans := map[string]changes{}
 	for _, j := range jobs {
@@ -44,8 +46,8 @@ func (w *Writer) enableTiering(ctx context.Context, jobs []*topicJob) {
 	}
 }
 
-// alterWithinRetention is alter, but lowers a tiered topic's local retention if that stands in the way. It may
-// come from the brokers' defaults, so only a refusal tells.
+// alterWithinRetention is alter, but lowers a tiered topic's local retention if that stands in the way. It
+// may come from the brokers' defaults, so only a refusal tells.
 func (w *Writer) alterWithinRetention(ctx context.Context, jobs []*topicJob, plans map[string]changes,
 ) map[string]error {
 	errs := w.alter(ctx, plans)
