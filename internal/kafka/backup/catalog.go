@@ -160,7 +160,11 @@ func (c *catalog) choose(ctx context.Context, id backupfile.ID) (*backupfile.Man
 		return nil, err
 	}
 	if m == nil {
-		return nil, errors.Join(append(skipped, errNoBackup)...)
+		failure := errNoBackup
+		for _, cause := range skipped {
+			failure = fmt.Errorf("%w; %w", cause, failure)
+		}
+		return nil, failure
 	}
 	for _, fault := range skipped {
 		if isDamage(fault) {

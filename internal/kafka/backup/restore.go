@@ -13,6 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/core/backup"
 	"github.com/kalda/kalda/internal/format/backupfile"
 	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/printable"
 	"github.com/kalda/kalda/internal/kafka/mirror/destination"
 	"github.com/kalda/kalda/internal/kafka/mirror/source"
 )
@@ -225,11 +226,11 @@ func (r *restoreRun) commitPositions(ctx context.Context) {
 		for _, t := range slices.Compact(topicsOf[result.Group]) {
 			switch active := errors.Is(result.Err, destination.ErrGroupActive); {
 			case active && (t.isRenamed() || t.isEmpty()): // It reads the original, or has nothing to resume.
-				r.repo.noticef("group %s has members, so it gets no positions in topic %s", result.Group, t.name)
+				r.repo.noticef("group %s has members, so it gets no positions in topic %s", printable.Name(result.Group), t.name)
 			case active:
-				r.failTopic(t, fmt.Errorf("group %s has members, so its positions cannot be restored; stop them and run this again, or add --no-groups", result.Group))
+				r.failTopic(t, fmt.Errorf("group %s has members, so its positions cannot be restored; stop them and run this again, or add --no-groups", printable.Name(result.Group)))
 			default:
-				r.failTopic(t, fmt.Errorf("the positions of group %s: %w; run this again, or add --no-groups", result.Group, result.Err))
+				r.failTopic(t, fmt.Errorf("the positions of group %s: %w; run this again, or add --no-groups", printable.Name(result.Group), result.Err))
 			}
 		}
 	}

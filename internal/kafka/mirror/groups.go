@@ -14,6 +14,7 @@ import (
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/nullable"
+	"github.com/kalda/kalda/internal/format/printable"
 	"github.com/kalda/kalda/internal/kafka/mirror/destination"
 )
 
@@ -118,12 +119,12 @@ func (c *copier) commitGroups(ctx context.Context, state mirrortag.State, groups
 		case errors.Is(result.Err, destination.ErrGroupActive):
 			skipped[result.Group] = "has members on the destination, so its positions are not copied"
 		case result.Err != nil:
-			failure = cmp.Or(failure, fmt.Errorf("the group %s: %w", result.Group, result.Err))
+			failure = cmp.Or(failure, fmt.Errorf("the group %s: %w", printable.Name(result.Group), result.Err))
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(skipped)) {
 		if c.skipped[name] == "" {
-			c.noticef("The group %s %s.", name, skipped[name])
+			c.noticef("The group %s %s.", printable.Name(name), skipped[name])
 		}
 	}
 	c.skipped = skipped
@@ -179,7 +180,7 @@ func (c *copier) copiedOffsets(
 	all = map[string]map[mirror.Partition]mirror.CopiedOffset{}
 	for _, g := range answers {
 		if err := kerr.ErrorForCode(g.ErrorCode); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-			failure = fmt.Errorf("the group %s on the destination: %w", g.Group, err)
+			failure = fmt.Errorf("the group %s on the destination: %w", printable.Name(g.Group), err)
 			continue
 		}
 		all[g.Group] = map[mirror.Partition]mirror.CopiedOffset{}

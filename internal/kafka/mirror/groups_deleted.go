@@ -12,6 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
 	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/printable"
 	"github.com/kalda/kalda/internal/kafka/mirror/destination"
 	"github.com/kalda/kalda/internal/kafka/mirror/source"
 )
@@ -155,9 +156,9 @@ func (c *copier) removePositions(
 	c.mu.Unlock()
 	for _, result := range c.writer.CommitOffsets(ctx, state, removals) {
 		if result.Err == nil {
-			c.noticef("Removed positions of the group %s, which the source has deleted.", result.Group)
+			c.noticef("Removed positions of the group %s, which the source has deleted.", printable.Name(result.Group))
 		} else if !errors.Is(result.Err, destination.ErrGroupActive) {
-			failure = cmp.Or(failure, fmt.Errorf("the group %s: %w", result.Group, result.Err))
+			failure = cmp.Or(failure, fmt.Errorf("the group %s: %w", printable.Name(result.Group), result.Err))
 		}
 	}
 	if failure != nil {

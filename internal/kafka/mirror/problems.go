@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/kalda/kalda/internal/format/printable"
 )
 
 const (
@@ -89,7 +91,7 @@ func sortedValues[T any](byName map[string]T) []T {
 func abbreviate(names []string) string {
 	const shown = 10
 	if len(names) <= shown {
-		return strings.Join(names, ", ")
+		return strings.Join(printable.Names(names), ", ")
 	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
+	return fmt.Sprintf("%s and %d more", strings.Join(printable.Names(names[:shown]), ", "), len(names)-shown)
 }

@@ -72,7 +72,7 @@ var importRules = []rule{
 	{dir: "internal/core/streams", ours: coreBaseAnd("internal/core/spread"), std: pureStd},
 	{dir: "internal/core/health", ours: coreBaseAnd("internal/core/meta"), std: pureStd},
 	{dir: "internal/core/cut", ours: coreBaseAnd("internal/core/mirror"), std: pureStd},
-	{dir: "internal/core/backup", ours: coreBaseAnd("internal/core/cut", "internal/core/health", "internal/core/mirror"), std: pureStd},
+	{dir: "internal/core/backup", ours: coreBaseAnd("internal/core/acl", "internal/core/cut", "internal/core/health", "internal/core/mirror"), std: pureStd},
 	{dir: "internal/core/replica", ours: coreBaseAnd("internal/core/meta"), std: pureStd},
 	{dir: "internal/core/startup", ours: coreBaseAnd("internal/core/meta"), std: pureStd},
 	{dir: "internal/core/zkmeta", ours: coreBaseAnd("internal/core/meta"), std: pureStd},

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kalda/kalda/internal/format/printable"
 	"github.com/kalda/kalda/internal/kafka/backup"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/kclient"
@@ -65,22 +66,24 @@ func runCommand(env *cli.Env, args []string, about string, flags []opt.Flag,
 		err = fmt.Errorf("ended with %s; see above", cli.CountOf(c.problems, "error"))
 	}
 	if err != nil {
-		fmt.Fprintf(env.Err, "kalda %s: %v\n", env.Name, err)
+		fmt.Fprintf(env.Err, "kalda %s: %v\n", env.Name, printable.Line(err.Error()))
 		return 1
 	}
 	return 0
 }
 
-func (c *commandRun) printf(format string, args ...any) { c.out.Println(fmt.Sprintf(format, args...)) }
+func (c *commandRun) printf(format string, args ...any) {
+	c.out.Println(printable.Line(fmt.Sprintf(format, args...)))
+}
 
 func (c *commandRun) notice(text string) {
 	c.out.End()
-	fmt.Fprintln(c.env.Err, "Note:", text)
+	fmt.Fprintln(c.env.Err, "Note:", printable.Line(text))
 }
 
 func (c *commandRun) problem(text string) {
 	c.out.End()
-	fmt.Fprintln(c.env.Err, "Error:", text)
+	fmt.Fprintln(c.env.Err, "Error:", printable.Line(text))
 	c.problems++
 }
 

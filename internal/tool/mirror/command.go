@@ -19,6 +19,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kalda/kalda/internal/format/printable"
 	"github.com/kalda/kalda/internal/kafka/mirror"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/kclient"
@@ -99,7 +100,7 @@ func Mirror(env *cli.Env, args []string) int {
 		return env.PrintUsageError(spec, err.Error())
 	}
 	if err := run(env, o, name, config); err != nil {
-		fmt.Fprintf(env.Err, "%s: %v\n", strings.TrimSpace("kalda mirror "+name), err)
+		fmt.Fprintf(env.Err, "%s: %v\n", strings.TrimSpace("kalda mirror "+name), printable.Line(err.Error()))
 		return 1
 	}
 	return 0
@@ -145,7 +146,8 @@ func run(env *cli.Env, o *opt.Options, name string, config mirror.Config) (err e
 		out = env.Err
 	}
 	display := newDisplay(out)
-	config.Notice, config.Progress = display.line.Println, display.update
+	config.Notice = func(text string) { display.line.Println(printable.Line(text)) }
+	config.Progress = display.update
 	from, to := *env, *env
 	from.Err = &warnings{out: env.Err, cluster: "source", progress: display.line}
 	to.Err = &warnings{out: env.Err, cluster: "destination", progress: display.line}

@@ -124,3 +124,15 @@ func TestDryRunNamesLossesAndOmissions(t *testing.T) {
 	expectTexts(t, out.String(), "a-0: offsets 3 to 6", "old is not copied: why.",
 		"moved-0: only the source has offsets 5 to 8", "This was a dry run.")
 }
+
+func TestReportEscapesStoredTexts(t *testing.T) {
+	const text = "g\nforged\x1b[2J"
+	var out strings.Builder
+	printReport(&out, mirror.Report{SourceError: text, Topics: []mirror.TopicReport{
+		{Name: "a", State: mirror.StateRefused, Refusal: text},
+		{Name: "b", Problem: text, Partitions: []mirror.PartitionReport{{Cause: core.CauseExpired, Stopped: text}}},
+	}}, noon)
+	if strings.Count(out.String(), `g\nforged\x1b[2J`) != 4 {
+		t.Errorf("%q", out.String())
+	}
+}

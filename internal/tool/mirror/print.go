@@ -47,7 +47,7 @@ func printReport(w io.Writer, r mirror.Report, now time.Time) {
 		fmt.Fprintf(w, "Copied %s.\n", cli.FormatBytes(r.Bytes))
 	}
 	if r.SourceError != "" {
-		fmt.Fprintf(w, "The lag is the last that a mirror saw, because the present one needs the source (%s).\n", r.SourceError)
+		fmt.Fprintf(w, "The lag is the last that a mirror saw, because the present one needs the source (%s).\n", printable.Line(r.SourceError))
 	}
 	for _, line := range r.LeftBehind {
 		fmt.Fprintf(w, "A switch will not copy %s.\n", printable.Line(line))
@@ -80,17 +80,17 @@ func knowsLag(t mirror.TopicReport) bool {
 // printFindings prints what concerns one topic, and returns the advice for it.
 func printFindings(w io.Writer, t mirror.TopicReport, now time.Time) (advice []string) {
 	if t.Problem != "" {
-		fmt.Fprintf(w, "%s: %s.\n", t.Name, t.Problem)
+		fmt.Fprintf(w, "%s: %s.\n", t.Name, printable.Line(t.Problem))
 	}
 	for _, p := range t.Stopped() {
-		fmt.Fprintf(w, "%s-%d is stopped at offset %d (%s): %s.\n", t.Name, p.Partition, p.End, p.Cause, p.Stopped)
+		fmt.Fprintf(w, "%s-%d is stopped at offset %d (%s): %s.\n", t.Name, p.Partition, p.End, p.Cause, printable.Line(p.Stopped))
 		if p.Cause.Acceptable() {
 			advice = append(advice, "To go on without what the source has deleted, run the mirror with --accept-gap TOPIC.")
 		}
 		advice = append(advice, "To copy a stopped topic afresh, delete it on the destination. To use it as it is, run `kalda mirror failover` for it.")
 	}
 	if t.Refusal != "" {
-		fmt.Fprintf(w, "%s is not copied: %s.\n", t.Name, t.Refusal)
+		fmt.Fprintf(w, "%s is not copied: %s.\n", t.Name, printable.Line(t.Refusal))
 		return append(advice, "--exclude-topics leaves a topic out.")
 	}
 	switch t.State {

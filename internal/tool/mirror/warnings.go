@@ -3,9 +3,11 @@ package mirror
 import (
 	"fmt"
 	"io"
+	"strings"
 	"sync"
 	"time"
 
+	"github.com/kalda/kalda/internal/format/printable"
 	"github.com/kalda/kalda/internal/tool/cli"
 )
 
@@ -32,7 +34,7 @@ func (w *warnings) Write(line []byte) (int, error) {
 	if !w.printed[string(line)] && len(w.printed) < maxWarningsPerMinute {
 		w.printed[string(line)] = true
 		w.progress.End()
-		fmt.Fprintf(w.out, "[%s] %s", w.cluster, line)
+		fmt.Fprintf(w.out, "[%s] %s\n", w.cluster, printable.Line(strings.TrimSuffix(string(line), "\n")))
 	}
 	return len(line), nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/printable"
 )
 
 const (
@@ -114,7 +115,7 @@ func (l *groupListing) readCluster(ctx context.Context, client *kgo.Client) erro
 	wg.Wait()
 	for name, brokers := range l.listed {
 		if brokers > 1 { // One of them has been deposed, and its offsets are old.
-			l.fail(fmt.Errorf("%d brokers claim to coordinate the group %s", brokers, name))
+			l.fail(fmt.Errorf("%d brokers claim to coordinate the group %s", brokers, printable.Name(name)))
 			delete(l.groups, name)
 			delete(l.complete, name)
 		}
@@ -211,7 +212,7 @@ func (l *groupListing) add(answer kmsg.OffsetFetchResponseGroup, state string) {
 	}
 	l.complete[group.Name] = failure == nil
 	if failure != nil {
-		l.fail(fmt.Errorf("read the offsets of the group %s: %w", group.Name, failure))
+		l.fail(fmt.Errorf("read the offsets of the group %s: %w", printable.Name(group.Name), failure))
 	}
 }
 
