@@ -76,7 +76,7 @@ func (c *Cursor) NeedsPurgedEnd(nowMs int64) bool {
 // isFilling reports whether the copy has yet to reach the source's end for the first time, or to be audited.
 func (c *Cursor) isFilling() bool { return c.filling || c.FirstCopy || c.position.Unverified > 0 }
 
-// checkCompaction decides about the gaps of a run. One without a proof stops the copy, or is left to an audit.
+// checkCompaction stops the copy at a gap without a proof, or leaves that gap to an audit.
 func (c *Cursor) checkCompaction(run batchRun, r Response) *Stop {
 	holdsRecords := c.position.Last.End > 0 || c.copied() > c.logStart
 	if c.acceptGap || !holdsRecords || run.firstAbsent < 0 {

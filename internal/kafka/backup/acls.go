@@ -183,6 +183,7 @@ func (r *restoreRun) inheritedACLs(cluster source.Cluster, present []backupfile.
 }
 
 func formatACL(a backupfile.ACL) string {
-	return fmt.Sprintf("%v %v on %v %s for %s", kmsg.ACLPermissionType(a.Permission), kmsg.ACLOperation(a.Operation),
+	return fmt.Sprintf("%v %v on %v %s for %s",
+		kmsg.ACLPermissionType(a.Permission), kmsg.ACLOperation(a.Operation),
 		kmsg.ACLResourceType(a.ResourceType), printable.Name(a.ResourceName), printable.Name(a.Principal))
 }

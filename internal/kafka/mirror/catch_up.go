@@ -49,7 +49,8 @@ func (c *copier) catchUp(ctx context.Context) (sourceEnds, error) {
 		if len(left.names) == 0 {
 			return ends, nil
 		}
-		if left.offsets != before.offsets || left.audited != before.audited || len(left.names) != len(before.names) {
+		hasRead := left.offsets != before.offsets || left.audited != before.audited
+		if hasRead || len(left.names) != len(before.names) {
 			before, progressAt = left, time.Now()
 		}
 		if left.refusal != nil {

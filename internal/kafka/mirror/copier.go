@@ -54,7 +54,7 @@ type copier struct {
 	wakeResume, wakeSave chan struct{}
 
 	heartbeatAt time.Time         // belongs to save
-	auditedAt   time.Time         // belongs to resume
+	probedAt    time.Time         // belongs to resume
 	groupsNamed bool              // The operator has been told which groups are copied; belongs to syncGroups.
 	skipped     map[string]string // why some groups are left as they are; belongs to syncGroups
 
@@ -70,7 +70,7 @@ type copier struct {
 
 func newCopier(s *session, cluster string) *copier {
 	return &copier{
-		session: s, cluster: cluster, topics: map[string]*topic{}, auditedAt: time.Now(),
+		session: s, cluster: cluster, topics: map[string]*topic{}, probedAt: time.Now(),
 		wakeResume: make(chan struct{}, 1), wakeSave: make(chan struct{}, 1),
 	}
 }

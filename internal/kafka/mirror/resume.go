@@ -12,21 +12,21 @@ import (
 	"github.com/kalda/kalda/internal/kafka/mirror/source"
 )
 
-// auditInterval is how often the ends of assigned partitions are checked. Without new records, no append
+// probeInterval is how often the ends of assigned partitions are checked. Without new records, no append
 // would notice that the destination has lost some.
-const auditInterval = 30 * time.Second
+const probeInterval = 30 * time.Second
 
 // resume assigns the waiting partitions to the reader. It returns what holds up some partition.
 func (c *copier) resume(ctx context.Context) error {
-	audit := time.Since(c.auditedAt) >= auditInterval
-	if audit {
-		c.auditedAt = time.Now()
+	probeAll := time.Since(c.probedAt) >= probeInterval
+	if probeAll {
+		c.probedAt = time.Now()
 	}
 	var due []*partition
 	var endsBefore []int64
 	c.mu.Lock()
 	for _, p := range c.partitions() {
-		if p.isDue() || p.stoppedAtGap() || p.assigned && audit {
+		if p.isDue() || p.stoppedAtGap() || p.assigned && probeAll {
 			due, endsBefore = append(due, p), append(endsBefore, p.end)
 		}
 	}

@@ -28,7 +28,7 @@ func TestIsSameCluster(t *testing.T) {
 }
 
 func TestCheckpoint_HoldsTheWholePosition(t *testing.T) {
-	p := &partition{topic: &topic{}, position: mirror.Position{Offset: 1, Last: mirror.BatchID{End: 2}, CaughtUpMs: 3}}
+	p := &partition{topic: &topic{}, position: mirror.Position{Offset: 1, Last: mirror.BatchID{End: 2}, CaughtUpMs: 3, Unverified: 4}}
 	for field, value := range reflect.ValueOf(positionOf(p.checkpoint())).Fields() {
 		if value.IsZero() {
 			t.Errorf("%s is lost", field.Name)

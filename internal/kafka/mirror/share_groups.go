@@ -139,7 +139,7 @@ func (c *copier) announceShareGroups(outcomes map[string]string) {
 	news := map[string][]string{}
 	for _, group := range slices.Sorted(maps.Keys(outcomes)) {
 		if outcome := outcomes[group]; outcome != c.shareOutcomes[group] {
-			news[outcome] = append(news[outcome], printable.Name(group))
+			news[outcome] = append(news[outcome], group)
 		}
 	}
 	for _, outcome := range slices.Sorted(maps.Keys(news)) {

@@ -32,8 +32,9 @@ func (r *Reader) watchSettings(ctx context.Context) {
 			}
 		}
 		r.mu.Unlock()
+		topics := slices.Sorted(maps.Keys(behind))
 		// After a failure, the cursors notice that the looks have stopped.
-		found, _ := Settings(ctx, r.client, slices.Sorted(maps.Keys(behind)), "cleanup.policy", "delete.retention.ms")
+		found, _ := Settings(ctx, r.client, topics, "cleanup.policy", "delete.retention.ms")
 		r.mu.Lock()
 		for topic, settings := range found {
 			for _, p := range behind[topic] {
