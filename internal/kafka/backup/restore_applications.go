@@ -26,6 +26,9 @@ func (r *restoreRun) restoreApplications(ctx context.Context, before source.Clus
 	if len(r.pending()) == 0 {
 		return nil
 	}
+	if r.manifest.Finished.IsZero() {
+		r.repo.Notice("release 0.4.0 made this backup, so it holds no quotas, groups' settings or share groups")
+	}
 	transfer := apps.Transfer{
 		Client: r.client, Topics: map[string]bool{},
 		Groups: func(string) bool { return !r.NoGroups },

@@ -140,7 +140,7 @@ func (c *copier) switchOver(ctx context.Context) error {
 	if err := c.transferForPromotion(ctx, topics); err != nil {
 		return err
 	}
-	c.noticef("Everything is copied. Sealing the topics.")
+	c.noticef("All records are copied. Sealing the topics.")
 	copies, err := c.seal(ctx, topics)
 	if err == nil {
 		err = c.commitFinalOffsets(ctx, ends, copies)

@@ -16,12 +16,12 @@ import (
 const aboutBackup = `usage: kalda backup --bootstrap-server ADDRESS --to URL, or {list,verify,prune} ...
 
 Copies a running cluster: records with their offsets, topics' settings, ACLs,
-groups' positions and _schemas. It reads only what the last backup lacks.
+groups, quotas and _schemas. It reads only what the last backup lacks.
   list     shows the backups, or the topics of one
   verify   reads backups and checks that they can be restored
   prune    removes old backups`
 
-const notInBackups = "A backup holds no SCRAM passwords, delegation tokens, quotas, settings of brokers or groups, or share groups."
+const notInBackups = "A backup holds no SCRAM passwords, delegation tokens or settings of brokers."
 
 // Backup runs `kalda backup`.
 func Backup(env *cli.Env, args []string) int {
@@ -82,7 +82,7 @@ func count(topics ...backupfile.Topic) (n counts) {
 		for _, p := range t.Partitions {
 			n.partitions++
 			n.offsets += p.End - p.Start
-			for name := range p.Groups {
+			for name := range p.AllGroups() {
 				groups[name] = true
 			}
 		}
