@@ -1,6 +1,7 @@
 package seglog
 
 import (
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -66,6 +67,12 @@ func TestReadForConsumerSkipsOnlyIntactEmptyBatches(t *testing.T) {
 		mustAppend(t, l, oneBatch(t, 8, 5, 1000, 3))
 		editFile(t, m, segmentFile(0), func(b []byte) []byte { b[26] ^= test.damage; return b })
 		s, err := l.ReadForConsumer(test.from, l.EndOffset(), 1<<20, true)
+		if test.damage != 0 {
+			if !errors.Is(err, ErrCorrupt) {
+				t.Errorf("%s: got %v, want ErrCorrupt", name, err)
+			}
+			continue
+		}
 		noErrors(t, err)
 		b, err := s.AppendTo(nil)
 		if s.Release(); err != nil || batch.View(b).BaseOffset() != test.want {

@@ -15,7 +15,7 @@ var (
 	id         = [16]byte{0: 0xaa, 15: 0xbb}
 	key        = Key{KindStop, "t", 3, ""}
 	status     = Status{id, time.UnixMilli(1), time.Time{}, time.UnixMilli(2), 3, 4, "c", "p", "o", time.UnixMilli(5)}
-	checkpoint = Checkpoint{id, 1, Batch{2, -1, 3, 4, 5}, 6, true, 7}
+	checkpoint = Checkpoint{id, 1, Batch{2, -1, 3, 4, 5}, 6, true, 7, 8}
 	stop       = Stop{id, "c", "m", 1}
 	promotion  = Promotion{
 		id, "c", time.UnixMilli(1), true, time.UnixMilli(2), time.UnixMilli(3), 4, []Ends{{5, -1}}, id, true,
@@ -49,7 +49,7 @@ func TestStoredFormat(t *testing.T) {
 	checkFormat(t, Key{KindPosition, "t", 3, "g"}, DecodeKey, "040274060267")
 	checkFormat(t, Position{id, 1}, DecodePosition, head+"02")
 	checkFormat(t, status, DecodeStatus, head+"020004060802630270 026f0a")
-	checkFormat(t, checkpoint, DecodeCheckpoint, head+"0204010600000004000000050c010e")
+	checkFormat(t, checkpoint, DecodeCheckpoint, head+"0204010600000004000000050c010e 10")
 	checkFormat(t, stop, DecodeStop, head+"0263026d02")
 	checkFormat(t, promotion, DecodePromotion, head+"02630204060108020a01 "+head[2:]+"01")
 }
