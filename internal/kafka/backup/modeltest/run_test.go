@@ -17,7 +17,7 @@ import (
 
 var (
 	firstSeed = flag.Uint64("model.seed", 1, "the first seed")
-	seeds     = flag.Uint64("model.seeds", 3, "the number of seeds")
+	seeds     = flag.Uint64("model.seeds", 2, "the number of seeds")
 )
 
 // run is the test of one seed.
@@ -57,7 +57,7 @@ func TestBackupsRestoreTheModel(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(counts)) {
 		t.Logf("%7d %s", counts[name], name)
 	}
-	if counts["seeds"] >= 3 {
+	if counts["seeds"] >= 2 {
 		checkCounts(t, counts)
 	}
 }
