@@ -27,7 +27,7 @@ others() {
   for package in $(go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' \
     ./raft ./embed ./recipes ./internal/{clock,peer,quorum,node,zookeeper,transport,kafka,disk}/... | select_part); do
     case $package in
-    */zkmode/* | */recipes | */mirror | */mirror/* | */backup) on_virtual_clock+=("$package") ;;
+    */zkmode/* | */recipes | */mirror | */mirror/* | */backup | */backup/*) on_virtual_clock+=("$package") ;;
     *) rest+=("$package") ;;
     esac
   done

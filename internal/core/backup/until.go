@@ -38,6 +38,7 @@ type Timeline struct {
 	increments []backupfile.Increment     // of all the backups, each once
 	spans      map[backupfile.LogID][]*span
 	nextLog    backupfile.LogID
+	gaps       map[backupfile.LogID][]Range // by the plan's logs, in order
 }
 
 // topicHistory is one topic in successive backups.
@@ -127,6 +128,7 @@ func NewTimeline(until time.Time, base *backupfile.Manifest, selects func(topic 
 	l := &Timeline{
 		until: until, selects: selects, base: base,
 		topics: map[string][]*topicHistory{}, spans: map[backupfile.LogID][]*span{},
+		gaps: map[backupfile.LogID][]Range{},
 	}
 	if base != nil {
 		l.Add(base)
@@ -273,6 +275,7 @@ func (l *Timeline) extend(h *history, p backupfile.Partition, retention mirror.R
 		return
 	case p.Start > s.From:
 		h.gap = cmp.Or(h.gap, Range{s.From, p.Start})
+		l.gaps[h.entry.Log] = append(l.gaps[h.entry.Log], Range{s.From, p.Start})
 	}
 	if p.Log != before.log {
 		s.follows = before.last
@@ -345,6 +348,17 @@ func (l *Timeline) Translate(pack backupfile.PackID, c backupfile.Chunk) (backup
 		c.Batches = batchesBefore(c.Batches, end)
 	}
 	return c, c.From < c.To
+}
+
+// SkipGaps moves an offset of a planned log past those that the cluster deleted between two backups. The plan
+// reports them, so their lack of a chunk is no damage.
+func (l *Timeline) SkipGaps(log backupfile.LogID, offset int64) int64 {
+	for _, gap := range l.gaps[log] {
+		if gap.From <= offset {
+			offset = max(offset, gap.To)
+		}
+	}
+	return offset
 }
 
 // SharedPart returns a base without the topics that a later backup lacks or has recreated. With sameLogs, it

@@ -15,7 +15,7 @@ import (
 const CauseUntil = "until"
 
 // Plan returns the manifest that a backup at the time would have had, as far as the backups tell, and notes
-// for the operator. A partition with a known loss has a Stop. Topics that are not selected have no partitions.
+// for the operator. A partition with a known loss has a Stop. Unselected topics have no partitions.
 func (l *Timeline) Plan() (_ *backupfile.Manifest, notes []string) {
 	m := *cmp.Or(l.base, l.last)
 	m.ID, m.Time, m.NextLog, m.Increments, m.Topics = l.last.ID, l.last.Time, l.nextLog, l.increments, nil

@@ -221,3 +221,12 @@ func TestSharedPart(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestTimeline_SkipsOnlyGaps(t *testing.T) {
+	l, _ := based().anew(5).backup(200, "").plan()
+	for offset, want := range map[int64]int64{0: 0, 1: 5, 4: 5, 6: 6} {
+		if got := l.SkipGaps(0, offset); got != want {
+			t.Errorf("offset %d moves to %d, want %d", offset, got, want)
+		}
+	}
+}

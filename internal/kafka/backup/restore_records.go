@@ -154,6 +154,9 @@ func (s *replay) usePack(ctx context.Context, pack pack) error {
 
 // skipTo handles the offsets before the given one that no intact chunk has delivered.
 func (s *replay) skipTo(p *partitionRestore, offset int64) {
+	if s.timeline != nil {
+		p.next = s.timeline.SkipGaps(p.saved.Log, p.next)
+	}
 	if p.next >= offset {
 		return
 	}

@@ -14,7 +14,8 @@ import (
 // planUntil returns the manifest of a restore to a time. It uses no backup after last, unless that is nil.
 func (r *restoreRun) planUntil(ctx context.Context, c *catalog, last *backupfile.Manifest, resumed restoreTag,
 ) (*backupfile.Manifest, error) {
-	ids := slices.DeleteFunc(slices.Clone(c.ids), func(id backupfile.ID) bool { return last != nil && id > last.ID })
+	isTooNew := func(id backupfile.ID) bool { return last != nil && id > last.ID }
+	ids := slices.DeleteFunc(slices.Clone(c.ids), isTooNew)
 	base, err := r.findPointBefore(ctx, c, ids)
 	if err != nil {
 		return nil, err

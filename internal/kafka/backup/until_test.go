@@ -124,3 +124,22 @@ func TestRestore_KeepsTheLimitOfAFullTopic(t *testing.T) {
 		d.equal(d.overrides("t"), r.overrides("t"))
 	})
 }
+
+func TestUntil_TakesNoPurgeForDamage(t *testing.T) {
+	run(t, func(r *rig) {
+		r.CreateTopic("t", 1, 1)
+		r.write("t", "a")
+		r.backup()
+		r.write("t", "purged")
+		o := backup.RestoreOptions{Prefix: "r-", Until: timeBetweenBackups()}
+		r.deleteRecords("t", 2)
+		r.backupWith(backup.Options{Full: true}, 0)
+		_, err := r.repo().Prune(r.t.Context(), time.Hour, false)
+		r.must(err)
+		r.restore(o, 1)
+		r.mentions(r.problems, "the cluster deleted offsets 1 to 1")
+		o.SkipDamaged = true
+		r.restore(o, 0)
+		r.equal(r.read("r-t"), "0:a")
+	})
+}

@@ -22,12 +22,17 @@ const neverDies = math.MaxInt
 type command struct {
 	backup.Repository
 	notices, problems []string
+	ended             time.Time // when a backup began to write its manifest
 }
 
 // newCommand returns a process that dies after so many steps of changing the store.
 func (r *run) newCommand(life int) *command {
+	c := &command{}
 	var steps atomic.Int64
-	store := r.source.Store.Client("tool", func(operation, _ string) error {
+	store := r.source.Store.Client("tool", func(operation, key string) error {
+		if operation == "put" && strings.HasPrefix(key, "manifests/") && c.ended.IsZero() {
+			c.ended = time.Now()
+		}
 		if operation == "put" || operation == "delete" {
 			steps.Add(1)
 		}
@@ -36,7 +41,6 @@ func (r *run) newCommand(life int) *command {
 		}
 		return nil
 	})
-	c := &command{}
 	c.Repository = backup.Repository{
 		Store:    &objectstore.Client{Store: store, Timeout: time.Minute},
 		Notice:   func(text string) { c.notices = append(c.notices, text) },
@@ -64,7 +68,7 @@ func (r *run) backUp(o backup.Options, life int, around func(takeBackup func()))
 	var err error
 	around(func() {
 		_, err = c.Backup(r.t.Context(), client, o)
-		p.ended = time.Now()
+		p.ended = c.ended
 	})
 	p.after = r.snapshot()
 	if err == nil && len(c.problems) == 0 {
