@@ -39,15 +39,37 @@ func TestLastCopies(t *testing.T) {
 		for forget, want := range map[string]string{"": c.worth, "a": c.forgotten} {
 			earlier, later := wholeManifest(), wholeManifest()
 			c.change(later)
-			copies := NewLastCopies(func(topic string) bool { return topic == forget })
+			copies := NewLastCopies(func(topic string) bool { return topic == forget }, time.Time{})
 			copies.Add(later, stored)
-			if got := fmt.Sprint(copies.Worth(earlier, stored)); got != want {
+			worth := copies.Worth(earlier, stored)
+			if got := fmt.Sprintf("{%v %v}", worth.LastWhole, worth.Topics); got != want {
 				t.Errorf("%s, forgetting %q: got %s, want %s", name, forget, got, want)
 			}
 			copies.Add(earlier, stored)
 			if copies.Worth(earlier, stored).Any() {
 				t.Errorf("%s: a second copy is kept", name)
 			}
+		}
+	}
+}
+
+func TestLastCopies_OfADeletedTopic(t *testing.T) {
+	for settings, stays := range map[[2]string]bool{
+		{"delete", "999"}: false, {"delete", "1000"}: true, {"delete", "-1"}: true, {"delete", "1s"}: true,
+		{"compact,delete", "1"}: true, {"", "1"}: true,
+	} {
+		earlier, later := wholeManifest(), wholeManifest()
+		earlier.Topics[0].Inherited = map[string]string{"cleanup.policy": settings[0], "retention.ms": settings[1]}
+		later.Topics = later.Topics[1:]
+		copies := NewLastCopies(nil, earlier.Time.Add(time.Second))
+		if copies.Worth(later, nil).Trim(later) != later {
+			t.Fatal("the last whole backup is trimmed")
+		}
+		copies.Add(later, nil)
+		worth := copies.Worth(earlier, nil)
+		kept := worth.Trim(earlier)
+		if (kept.Topic("a") != nil) != stays || kept.Topic("b") != nil || worth.Trim(kept) != kept {
+			t.Errorf("%v: kept %+v", settings, kept.Topics)
 		}
 	}
 }

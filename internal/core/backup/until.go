@@ -106,7 +106,8 @@ func readerPosition(p backupfile.Partition) (position mirror.Position) {
 }
 
 func leavesOutTopics(m *backupfile.Manifest) bool {
-	return slices.ContainsFunc(m.Omissions, func(s string) bool { return strings.HasPrefix(s, LeftOutTopics) })
+	saysSo := func(omission string) bool { return strings.HasPrefix(omission, LeftOutTopics) }
+	return m.Trimmed || slices.ContainsFunc(m.Omissions, saysSo)
 }
 
 func topicRetention(t *backupfile.Topic) mirror.Retention {
@@ -310,9 +311,9 @@ func (l *Timeline) sinceMs() int64 {
 	return l.base.Time.UnixMilli()
 }
 
-// LaterIncrements returns the increments that the base lacks.
+// LaterIncrements returns the increments that can hold records which the base lacks.
 func (l *Timeline) LaterIncrements() []backupfile.Increment {
-	if l.base == nil {
+	if l.base == nil || l.base.Trimmed {
 		return l.increments
 	}
 	return l.increments[len(l.base.Increments):]

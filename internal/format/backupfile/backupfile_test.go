@@ -97,8 +97,8 @@ func FuzzKeys(f *testing.F) {
 	f.Add(PackKey{somePack, 1, 2, 3}.String())
 	f.Add(Lease{Backup: someID}.String())
 	f.Fuzz(func(t *testing.T, key string) {
-		if id, ok := ParseManifestKey(key); ok && id.ManifestKey() != key {
-			t.Error(id)
+		if k, ok := ParseManifestKey(key); ok && k.String() != key {
+			t.Error(k)
 		}
 		if k, ok := ParsePackKey(key); ok && k.String() != key {
 			t.Error(k)

@@ -22,7 +22,7 @@ const (
 )
 
 var (
-	manifestKey = lazyPattern(`^manifests/(` + idPattern + `)\.manifest$`)
+	manifestKey = lazyPattern(`^manifests/(` + idPattern + `)(?:_(\d{6})-([0-9a-f]{8}))?\.manifest$`)
 	packKey     = lazyPattern(`^packs/(` + idPattern + `)_(\d{8})_(\d{6})-([0-9a-f]{8})_(\d{5})\.pack$`)
 	leaseKey    = lazyPattern(`^leases/(` + idPattern + `)_(` + idPattern + `)?_(` + timePattern + `)\.lease$`)
 )
@@ -48,16 +48,36 @@ func (id ID) Time() time.Time {
 	return t
 }
 
-// ManifestKey returns the key of the backup's manifest.
+// ManifestKey returns the key of the manifest that the backup itself writes.
 func (id ID) ManifestKey() string { return ManifestFolder + string(id) + ".manifest" }
 
-// ParseManifestKey is the inverse of ID.ManifestKey.
-func ParseManifestKey(key string) (id ID, ok bool) {
+// ManifestKey names one revision of a manifest. A backup writes revision 0, and pruning writes trimmed ones.
+type ManifestKey struct {
+	Backup   ID
+	Revision int
+	Random   uint32 // keeps two prunes from writing the same object
+}
+
+// String returns the key.
+func (k ManifestKey) String() string {
+	if k.Revision == 0 {
+		return k.Backup.ManifestKey()
+	}
+	return fmt.Sprintf("%s%s_%06d-%08x.manifest", ManifestFolder, k.Backup, k.Revision, k.Random)
+}
+
+// ParseManifestKey is the inverse of ManifestKey.String.
+func ParseManifestKey(key string) (k ManifestKey, ok bool) {
 	m := manifestKey().FindStringSubmatch(key)
 	if m == nil {
-		return "", false
+		return k, false
 	}
-	return ID(m[1]), true
+	// The pattern admits only numbers that fit, and absent ones are zero.
+	k.Backup = ID(m[1])
+	k.Revision, _ = strconv.Atoi(m[2])
+	random, _ := strconv.ParseUint(m[3], 16, 32)
+	k.Random = uint32(random)
+	return k, k.String() == key
 }
 
 // PackID names a pack: the backup that wrote it, and its number among that backup's packs, from zero.

@@ -53,6 +53,8 @@ type Manifest struct {
 	Cut Cut `json:"cut,omitempty"`
 	// Partial marks the progress of an unfinished backup. It can be continued, but not restored.
 	Partial bool `json:"partial,omitempty"`
+	// Trimmed means that pruning has left only the topics of which this backup has the last copy.
+	Trimmed bool `json:"trimmed,omitempty"`
 	// AbsentPacks counts the packs of Increments that were gone, and were found not to be needed.
 	AbsentPacks int `json:"absentPacks,omitempty"`
 }

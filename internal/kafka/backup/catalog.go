@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -29,7 +30,7 @@ type catalog struct {
 	repo      *Repository
 	packs     packList
 	leases    []backupfile.Lease
-	manifests []backupfile.ID
+	manifests manifestList
 	ids       []backupfile.ID // of the finished, unfinished and damaged backups, oldest first
 
 	acceptsPartial bool // Partial manifests count as usable.
@@ -48,7 +49,7 @@ func (r *Repository) readCatalog(ctx context.Context) (c *catalog, err error) {
 	if c.manifests, err = r.listManifests(ctx); err != nil {
 		return nil, err
 	}
-	c.ids = slices.Clone(c.manifests)
+	c.ids = slices.Sorted(maps.Keys(c.manifests))
 	newestManifest := c.newest()
 	for pack := range c.packs {
 		if pack.Backup > newestManifest { // Pruning cannot have removed this one's manifest.
@@ -75,23 +76,7 @@ func (c *catalog) manifest(ctx context.Context, id backupfile.ID) (m *backupfile
 	if !slices.Contains(c.ids, id) {
 		return nil, fmt.Errorf("there is no backup %q at this URL; `kalda backup list` shows the ids", id)
 	}
-	err = c.repo.retry(ctx, func() error {
-		object, err := c.repo.Store.ReadAll(ctx, c.repo.Prefix+id.ManifestKey(), backupfile.MaxManifestBytes)
-		if err != nil {
-			return err
-		}
-		m, err = backupfile.DecodeManifest(object)
-		if err == nil && m.ID != id {
-			err = fmt.Errorf("%w: it describes backup %q", backupfile.ErrDamaged, m.ID)
-		}
-		if err != nil {
-			return fmt.Errorf("%s is %w", id.ManifestKey(), err)
-		}
-		return nil
-	})
-	if errors.Is(err, objectstore.ErrNotFound) && slices.Contains(c.manifests, id) {
-		return nil, fmt.Errorf("backup %s %w", id, errPruned)
-	}
+	m, err = c.readManifest(ctx, id)
 	leased := slices.ContainsFunc(c.leases, func(l backupfile.Lease) bool { return l.Backup == id })
 	if isDamage(err) && leased {
 		return nil, fmt.Errorf("backup %s is %w", id, ErrUnfinished)
@@ -106,6 +91,51 @@ func (c *catalog) manifest(ctx context.Context, id backupfile.ID) (m *backupfile
 		return nil, fmt.Errorf("backup %s is %w", id, ErrUnfinished)
 	}
 	return nil, fmt.Errorf("backup %s is %w", id, errSuperseded)
+}
+
+// readManifest returns the first intact revision. There are several only during a prune or after an
+// interrupted one.
+func (c *catalog) readManifest(ctx context.Context, id backupfile.ID) (m *backupfile.Manifest, err error) {
+	hasVanished := false
+	for _, key := range c.manifests.keysOf(id) {
+		m, err = c.repo.readManifestRevision(ctx, key)
+		if !isDamage(err) {
+			return m, err
+		}
+		hasVanished = hasVanished || errors.Is(err, objectstore.ErrNotFound)
+	}
+	if !hasVanished || len(c.manifests[id]) == 0 {
+		return nil, err
+	}
+	// A prune has removed the backup, or has trimmed it.
+	present, err := c.repo.listManifests(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if len(present[id]) == 0 || slices.Equal(present[id], c.manifests[id]) {
+		return nil, fmt.Errorf("backup %s %w", id, errPruned)
+	}
+	c.manifests[id] = present[id]
+	return c.readManifest(ctx, id)
+}
+
+func (r *Repository) readManifestRevision(ctx context.Context, key backupfile.ManifestKey,
+) (m *backupfile.Manifest, err error) {
+	err = r.retry(ctx, func() error {
+		object, err := r.Store.ReadAll(ctx, r.Prefix+key.String(), backupfile.MaxManifestBytes)
+		if err != nil {
+			return err
+		}
+		m, err = backupfile.DecodeManifest(object)
+		if err == nil && m.ID != key.Backup {
+			err = fmt.Errorf("%w: it describes backup %q", backupfile.ErrDamaged, m.ID)
+		}
+		if err != nil {
+			return fmt.Errorf("%s is %w", key, err)
+		}
+		return nil
+	})
+	return m, err
 }
 
 func isUnusable(err error) bool {

@@ -89,7 +89,7 @@ func (p *pruning) remove(ctx context.Context) error {
 		if p.DryRun {
 			break
 		}
-		if err := p.repo.delete(ctx, id.ManifestKey()); err != nil {
+		if err := deleteAll(ctx, p.repo, p.manifests.keysOf(id)); err != nil {
 			return err
 		}
 	}

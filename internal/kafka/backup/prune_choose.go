@@ -5,16 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/backup"
 	"github.com/kalda/kalda/internal/format/backupfile"
 	"github.com/kalda/kalda/internal/kafka/objectstore"
 )
-
-// maxNamedTopics bounds the names in one message.
-const maxNamedTopics = 10
 
 // sortByAge adds the needs of the backups that are young or in use, and removes the dead unfinished ones. It
 // returns the finished backups, oldest first, and marks those that have expired.
@@ -75,16 +71,14 @@ func (p *pruning) chooseBackups(ctx context.Context, latest backupfile.ID) error
 		return err
 	}
 	for _, id := range finished {
-		if p.expired[id] && spared[id] == "" {
+		if p.expired[id] && !spared[id].Any() {
 			p.Removed = append(p.Removed, id)
 		}
 	}
 	slices.Sort(p.Removed)
-	finished = slices.DeleteFunc(finished, func(id backupfile.ID) bool { return spared[id] == "" })
+	finished = slices.DeleteFunc(finished, func(id backupfile.ID) bool { return !spared[id].Any() })
 	return p.visit(ctx, finished, func(m *backupfile.Manifest) error {
-		p.repo.noticef("backup %s stays, because %s", m.ID, spared[m.ID])
-		p.needs.KeepAlone(m)
-		p.Kept++
+		p.keepLastCopies(ctx, m, spared[m.ID])
 		return nil
 	})
 }
@@ -110,9 +104,9 @@ func (p *pruning) visit(ctx context.Context, ids []backupfile.ID, use func(*back
 
 // findLastCopies returns the expired backups that must stay, each with the reason.
 func (p *pruning) findLastCopies(ctx context.Context, finished []backupfile.ID, deep chunkFilter,
-) (spared map[backupfile.ID]string, _ error) {
-	spared = map[backupfile.ID]string{}
-	copies, packs := backup.NewLastCopies(p.Forget), p.repo.newSurvey(deep)
+) (spared map[backupfile.ID]backup.Worth, _ error) {
+	spared = map[backupfile.ID]backup.Worth{}
+	copies, packs := backup.NewLastCopies(p.Forget, time.Now()), p.repo.newSurvey(deep)
 	newestFirst := slices.Clone(finished)
 	slices.Reverse(newestFirst)
 	return spared, p.visit(ctx, newestFirst, func(m *backupfile.Manifest) error {
@@ -127,7 +121,7 @@ func (p *pruning) findLastCopies(ctx context.Context, finished []backupfile.ID, 
 		}
 		p.reportDamage(m, stored)
 		if worth := copies.Worth(m, stored); worth.Any() && p.expired[m.ID] {
-			spared[m.ID] = explainWorth(worth)
+			spared[m.ID] = worth
 		}
 		copies.Add(m, stored)
 		return nil
@@ -140,28 +134,18 @@ func (p *pruning) reportDamage(m *backupfile.Manifest, stored backup.Coverage) {
 	}
 }
 
-func explainWorth(w backup.Worth) string {
-	if w.LastWhole {
-		return "it is the last whole one"
-	}
-	names := strings.Join(w.Topics[:min(len(w.Topics), maxNamedTopics)], ",")
-	if more := len(w.Topics) - maxNamedTopics; more > 0 {
-		names += fmt.Sprintf(" and %d more", more)
-	}
-	return "it has the last copy of topics, or of their settings or ACLs. To give that up, add --forget-topics " + names
-}
-
-// checkSuccessors reads what the backups that stay have added to those that go, up to the next whole one.
-// Damage in the packs that both share would be no reason to keep the older one.
+// checkSuccessors reads what the backups that stay have added to those that go or shrink, up to the next
+// whole one. Damage in the packs that both share would be no reason to keep the older one.
 func (p *pruning) checkSuccessors(ctx context.Context, finished []backupfile.ID,
-	spared map[backupfile.ID]string,
+	spared map[backupfile.ID]backup.Worth,
 ) (intact bool, _ error) {
 	var shared map[backupfile.ID]bool // the increments of the oldest backup that is yet to be replaced
 	var packs *survey
 	intact = true
 	err := p.visit(ctx, finished, func(m *backupfile.Manifest) error {
-		goes := p.expired[m.ID] && spared[m.ID] == ""
-		if goes && shared == nil {
+		goes := p.expired[m.ID] && !spared[m.ID].Any()
+		shrinks := spared[m.ID].Trim(m) != m
+		if (goes || shrinks) && shared == nil {
 			shared = map[backupfile.ID]bool{}
 			for _, increment := range m.Increments {
 				shared[increment.Backup] = true
@@ -177,7 +161,7 @@ func (p *pruning) checkSuccessors(ctx context.Context, finished []backupfile.ID,
 		}
 		verdict := backup.JudgeTopics(stored, m.Topics...)
 		intact = !verdict.Has(backup.Lost)
-		if verdict.Whole() {
+		if verdict.Whole() && !shrinks && !m.Trimmed {
 			shared = nil
 		}
 		return nil

@@ -109,8 +109,24 @@ func list[K any](ctx context.Context, r *Repository, folder string, parse func(s
 	return parsed, err
 }
 
-func (r *Repository) listManifests(ctx context.Context) ([]backupfile.ID, error) {
-	return list(ctx, r, backupfile.ManifestFolder, backupfile.ParseManifestKey)
+// manifestList holds the revisions of each manifest, oldest first.
+type manifestList map[backupfile.ID][]backupfile.ManifestKey
+
+func (r *Repository) listManifests(ctx context.Context) (manifestList, error) {
+	keys, err := list(ctx, r, backupfile.ManifestFolder, backupfile.ParseManifestKey)
+	manifests := manifestList{}
+	for _, key := range keys {
+		manifests[key.Backup] = append(manifests[key.Backup], key)
+	}
+	return manifests, err
+}
+
+// keysOf gives a backup without a listed manifest the key that it may have written since.
+func (l manifestList) keysOf(id backupfile.ID) []backupfile.ManifestKey {
+	if len(l[id]) == 0 {
+		return []backupfile.ManifestKey{{Backup: id}}
+	}
+	return l[id]
 }
 
 // packList holds the revisions of each pack, oldest first.

@@ -20,8 +20,9 @@ const (
 	aboutList   = "Lists the backups at a URL, oldest first."
 	aboutVerify = "Reads all records of the backups, and reports each partition that cannot be restored whole."
 	aboutPrune  = `Removes old backups, and the records that no other backup holds. It keeps the
-latest backup and the last whole copy of each topic, even of a deleted one.
-It may run beside a backup. If it is interrupted, run it again.`
+latest backup and the last whole copy of each topic. That of a deleted topic
+stays until the topic's own retention has passed. A prune may run beside a
+backup. If it is interrupted, run it again.`
 )
 
 func urlFlagsAnd(more ...opt.Flag) []opt.Flag {
@@ -87,8 +88,12 @@ func (c *commandRun) list(ctx context.Context) error {
 		}
 		switch {
 		case err == nil:
+			state := stateOf(stored, m.Topics...)
+			if m.Trimmed {
+				state = "last copies only, " + state
+			}
 			fmt.Fprintf(table, "%s\t%s\t%d\t%s\t%s\n", id, m.Time.Format(time.RFC3339), len(m.Topics),
-				cli.FormatBytes(m.NewBytes), stateOf(stored, m.Topics...))
+				cli.FormatBytes(m.NewBytes), state)
 		case errors.Is(err, backup.ErrUnfinished):
 			fmt.Fprintf(table, "%s\t-\t-\t-\tunfinished\n", id)
 		default:
