@@ -8,14 +8,14 @@ import (
 )
 
 // JudgeStandby says what a backup lacks because its topic is itself a copy, or "" if that copy is current.
-// A copy that is late or under way is no fault, since a healthy cluster has those. One that cannot go on is.
+// A copy that is only late is no fault. One that has never been complete, or that cannot go on, is.
 func JudgeStandby(m *health.Mirror) (text string, isFault bool) {
 	delay, hasCaughtUp := m.Delay()
 	switch state := m.State(); {
 	case state == health.StateCurrent:
 		return "", false
 	case state == health.StateRestoring:
-		return "its own restore was unfinished, so it may lack records", false
+		return "its own restore was unfinished, so it may lack records", true
 	case state == health.StatePromoting:
 		return "it was a standby whose promotion was unfinished, so it may lack groups' positions", false
 	case state == health.StateUnknown:
@@ -27,7 +27,7 @@ func JudgeStandby(m *health.Mirror) (text string, isFault bool) {
 	case m.Status.Omission != "":
 		return fmt.Sprintf("it was a standby that its mirror did not copy: %q", m.Status.Problem), true
 	case !hasCaughtUp:
-		return fmt.Sprintf("it was a standby whose first copy lacked %d offsets", m.Status.Lag), false
+		return fmt.Sprintf("it was a standby whose first copy lacked %d offsets", m.Status.Lag), true
 	case state == health.StateFailing && !m.Status.Groups.IsZero():
 		delay = max(delay, m.Status.Time.Sub(m.Status.Groups))
 	}

@@ -157,6 +157,9 @@ func (l *Timeline) Add(m *backupfile.Manifest) {
 			continue
 		}
 		for index, p := range saved.Partitions {
+			if !at.isBase {
+				p.Stop = cmp.Or(p.Stop, earlyEnd(saved))
+			}
 			h := l.partitionOf(t, index, p, at)
 			if !h.complete {
 				l.extend(h, p, topicRetention(saved), at)
@@ -166,6 +169,16 @@ func (l *Timeline) Add(m *backupfile.Manifest) {
 	}
 	l.last = m
 	l.knowsAllTopics = l.knowsAllTopics || isAfter && !leavesOutTopics(m)
+}
+
+// earlyEnd returns a Stop for a topic's fault that matters only if a restore needs the partitions' ends.
+func earlyEnd(t *backupfile.Topic) *backupfile.Stop {
+	for _, f := range t.Faults {
+		if f.LacksRecords() {
+			return &backupfile.Stop{Cause: f.Cause, Message: f.Message}
+		}
+	}
+	return nil
 }
 
 func (l *Timeline) addIncrements(m *backupfile.Manifest) *point {

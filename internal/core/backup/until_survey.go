@@ -67,24 +67,13 @@ func (l *Timeline) Survey(pack backupfile.PackID, c backupfile.Chunk) {
 		if v.Transactional() {
 			h.addsTransactions, l.addsTransactions = true, true
 		}
-		if s.isContradictedBy(v) && h.evidence == uncut {
+		if contradicts(v, s.follows) && h.evidence == uncut {
 			h.diverged, h.evidence, h.cut = true, byBroker, s.From
 		}
 		if h.evidence != byBroker && v.Count() > 0 && int64(v.LastOffset()) >= h.next {
 			l.surveyBatch(s, v)
 		}
 	}
-}
-
-// isContradictedBy reports whether a new copy has another batch where the earlier copy ended.
-func (s *span) isContradictedBy(v batch.View) bool {
-	found, last := mirror.IdentifyBatch(v), s.follows
-	if v.Count() == 0 || int64(v.BaseOffset()) >= last.End || found.End < last.End {
-		return false
-	}
-	bothIntact := found.ContentSum != 0 && last.ContentSum != 0
-	return found.End != last.End || found.HeaderSum != last.HeaderSum ||
-		bothIntact && found.ContentSum != last.ContentSum
 }
 
 func (l *Timeline) surveyBatch(s *span, v batch.View) {

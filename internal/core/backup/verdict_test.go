@@ -46,10 +46,10 @@ func TestJudgeStandby(t *testing.T) {
 		{func(m *health.Mirror) { m.Status = nil }, "no mirror had reported", false},
 		{func(m *health.Mirror) { m.Status, m.Unknown = nil, true }, "could not be read", false},
 		{func(m *health.Mirror) { m.Setting.State = mirrortag.Sealed }, "promotion", false},
-		{func(m *health.Mirror) { m.Setting.Source.Restore = true }, "restore was unfinished", false},
+		{func(m *health.Mirror) { m.Setting.Source.Restore = true }, "restore was unfinished", true},
 		{func(m *health.Mirror) { m.Status.Stopped = 1 }, "had stopped", true},
 		{func(m *health.Mirror) { m.Status.Omission = mirrorlog.Unreadable }, "did not copy", true},
-		{func(m *health.Mirror) { m.Status.CaughtUp, m.Status.Lag = time.Time{}, 7 }, "lacked 7", false},
+		{func(m *health.Mirror) { m.Status.CaughtUp, m.Status.Lag = time.Time{}, 7 }, "lacked 7", true},
 	} {
 		m := &health.Mirror{Status: &mirrorlog.Status{Time: now, CaughtUp: now, Groups: now}}
 		c.change(m)

@@ -19,6 +19,9 @@ const (
 	CauseStandby  = "standby"  // The topic was itself an incomplete copy.
 )
 
+// LacksRecords reports whether the topic's partitions may end too early.
+func (f Fault) LacksRecords() bool { return f.Cause == CauseStandby || f.Cause == CauseTransaction }
+
 // CausePacksLost is the cause of a Stop of an unselected partition that the store has lost a part of.
 const CausePacksLost = "packs-lost"
 

@@ -51,8 +51,8 @@ type backupRun struct {
 }
 
 // Backup copies what the cluster has gained since the latest backup, and returns the new manifest. Each fault
-// of its verdict is a Problem, and so is a gap since the backup before. After an error, the earlier backups
-// are as they were.
+// of a selected topic is a Problem, and so is a gap since the backup before. After an error, the earlier
+// backups are as they were.
 func (r *Repository) Backup(ctx context.Context, client *kgo.Client, o Options,
 ) (*backupfile.Manifest, error) {
 	o.Timeout = cmp.Or(o.Timeout, DefaultTimeout)
@@ -240,6 +240,7 @@ func (b *backupRun) writePacks(ctx context.Context, cluster source.Cluster) (man
 	return b.manifest.Encode()
 }
 
+// reportVerdict does not fail this run for an earlier one's failure in a topic that it was told not to read.
 func (b *backupRun) reportVerdict() {
 	for _, t := range b.manifest.Topics {
 		remedy := "The next backup tries again"
@@ -248,7 +249,10 @@ func (b *backupRun) reportVerdict() {
 		}
 		for _, fault := range backup.JudgeTopics(nil, t) {
 			saysTheSame := func(problem string) bool { return strings.HasSuffix(fault.Text, problem) }
-			if !slices.ContainsFunc(b.problems, saysTheSame) {
+			switch {
+			case t.Unselected && fault.Cause != backupfile.CausePacksLost:
+				b.repo.noticef("an earlier backup's copy is not whole: %s. %s", fault.Text, remedy)
+			case !slices.ContainsFunc(b.problems, saysTheSame):
 				b.repo.problemf("%s. %s", fault.Text, remedy)
 			}
 		}

@@ -41,6 +41,7 @@ type partitionCopy struct {
 	source.Assignment                       // Its Position follows the copy.
 	entry             *backupfile.Partition // in the new manifest
 	old               *backupfile.Partition // in the base, or nil
+	replaces          *backup.ReplacedLog   // an earlier copy that this one does not continue, or nil
 	groups            map[string]backupfile.Position
 	shareGroups       map[string]backupfile.Position
 
@@ -177,6 +178,7 @@ func (c *copying) onFetched(ctx context.Context, f source.Fetched) {
 		})
 		c.manifest.NewBytes += int64(len(f.Batches))
 	}
+	c.checkRewind(p, f)
 	c.transactions.onFetched(f)
 	p.Position, p.entry.End = f.Next, f.Next.Offset
 	c.noteProgress(len(f.Batches))
@@ -189,6 +191,15 @@ func (c *copying) onFetched(ctx context.Context, f source.Fetched) {
 	}
 	if p.entry.End >= p.goal {
 		c.end(p)
+	}
+}
+
+// checkRewind makes pruning keep the records that the cluster had lost before a copy from the start.
+func (c *copying) checkRewind(p *partitionCopy, f source.Fetched) {
+	if p.replaces != nil && p.replaces.IsRewound(f.Batches, f.HighWatermark) {
+		c.repo.noticef("%v has lost or replaced records since the backup before, which keeps them", p.Partition)
+		p.entry.Generation++
+		p.replaces = nil
 	}
 }
 

@@ -49,10 +49,11 @@ func (b *backupRun) keepHidden(ctx context.Context, cluster source.Cluster) {
 	}
 	for _, t := range b.base.Topics {
 		switch {
-		case shown[t.Name] || b.excludes(t.Name):
+		case shown[t.Name]:
+		case b.Exclude != nil && b.Exclude(t.Name): // Even _schemas can be given up once it is hidden.
 		case !source.IsHidden(ctx, b.client, t.ID):
 			b.noteAbsent(t.Name)
-		case b.Topics != nil && !b.Topics(t.Name):
+		case !b.selects(t.Name) && t.Name != schemalog.Topic:
 			b.keepUnselected(t.Name)
 		default:
 			t.Unselected, t.Partitions = false, slices.Clone(t.Partitions)
@@ -65,6 +66,8 @@ func (b *backupRun) keepHidden(ctx context.Context, cluster source.Cluster) {
 		}
 	}
 }
+
+func (b *backupRun) selects(topic string) bool { return b.Topics == nil || b.Topics(topic) }
 
 // excludes spares _schemas, without which the other topics' records may be unreadable.
 func (b *backupRun) excludes(topic string) bool {
@@ -86,7 +89,7 @@ func (b *backupRun) keepUnselected(topic string) {
 // noteLeftOut lets a restore say that the cluster had further topics.
 func (b *backupRun) noteLeftOut(cluster source.Cluster) {
 	for _, t := range cluster.Topics {
-		if isUserTopic(t) && b.manifest.Topic(t.Name) == nil {
+		if isUserTopic(t) && b.manifest.Topic(t.Name) == nil && !b.restoring[t.Name] {
 			text := backup.LeftOutTopics + " or --exclude-topics named, such as " + t.Name
 			b.manifest.Omissions = append(b.manifest.Omissions, text)
 			return
@@ -106,7 +109,7 @@ func (b *backupRun) describeTopics(ctx context.Context, cluster source.Cluster,
 		if b.excludes(t.Name) {
 			continue
 		}
-		selected := b.Topics == nil || b.Topics(t.Name)
+		selected := b.selects(t.Name)
 		if t.Name == schemalog.Topic || isUserTopic(t) && selected {
 			topics, names = append(topics, t), append(names, t.Name)
 			matched = matched || selected
@@ -124,6 +127,7 @@ func (b *backupRun) describeTopics(ctx context.Context, cluster source.Cluster,
 	}
 	b.keepHidden(ctx, cluster)
 	settings, settingsErr := source.Settings(ctx, b.client, names)
+	topics = b.leaveOutRenamedRestores(topics, settings)
 	for _, t := range topics {
 		copies := b.addTopic(t, settings[t.Name])
 		if t.Name == schemalog.Topic {
@@ -134,14 +138,14 @@ func (b *backupRun) describeTopics(ctx context.Context, cluster source.Cluster,
 	}
 	slices.SortFunc(b.manifest.Topics, func(x, y backupfile.Topic) int { return cmp.Compare(x.Name, y.Name) })
 	b.noteLeftOut(cluster)
-	b.judgeSettings(names, settings, settingsErr)
+	b.judgeSettings(topics, settings, settingsErr)
 	b.judgeStandbys(ctx, topics, settings)
 	return records, schemas, nil
 }
 
 // judgeSettings gives a fault to each topic whose settings could not be read. A user who has never had the
 // right to read them is taken to do without them.
-func (b *backupRun) judgeSettings(topics []string, settings map[string]mirror.Settings, failure error) {
+func (b *backupRun) judgeSettings(topics []mirror.Topic, settings map[string]mirror.Settings, failure error) {
 	const withdrawn = "this user may no longer read its settings; grant DescribeConfigs, or accept that with --start-over"
 	isWithdrawn := func(f backupfile.Fault) bool { return f.Message == withdrawn }
 	var failed string
@@ -149,7 +153,8 @@ func (b *backupRun) judgeSettings(topics []string, settings map[string]mirror.Se
 		failed = fmt.Sprintf("some topics' settings could not be read: %v", failure)
 		b.addProblem(failed)
 	}
-	for _, name := range topics {
+	for _, topic := range topics {
+		name := topic.Name
 		t, old := b.manifest.Topic(name), b.base.Topic(name)
 		_, isAnswered := settings[name]
 		hadRight := old != nil && (old.SettingsKnown || slices.ContainsFunc(old.Faults, isWithdrawn))
@@ -185,6 +190,9 @@ func (b *backupRun) addTopic(t mirror.Topic, settings mirror.Settings) (copies [
 		if old == nil || i >= len(old.Partitions) || !p.resume(old.Partitions[i]) {
 			if predecessor != nil && i < len(predecessor.Partitions) {
 				p.entry.Generation = predecessor.Partitions[i].Generation
+				if !isRecreated(predecessor, t) {
+					p.replaces = backup.NewReplacedLog(predecessor.Partitions[i])
+				}
 			}
 			b.startLog(p)
 		}

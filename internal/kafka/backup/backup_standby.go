@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/backup"
@@ -13,6 +14,21 @@ import (
 	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/kafka/mirror/source"
 )
+
+// leaveOutRenamedRestores drops the topics that a restore is filling under a new name. Another backup has all
+// their records, and a drill in a healthy cluster must not fail its backups.
+func (b *backupRun) leaveOutRenamedRestores(topics []mirror.Topic, settings map[string]mirror.Settings,
+) []mirror.Topic {
+	b.restoring = map[string]bool{}
+	for _, t := range topics {
+		from := mirrortag.Parse(settings[t.Name].Overrides[mirrortag.Key]).Source
+		if from.Restore && from.Topic != t.Name {
+			b.restoring[t.Name] = true
+			b.omit(b.repo.Notice, "topic %s is left out, because its restore was unfinished", t.Name)
+		}
+	}
+	return slices.DeleteFunc(topics, func(t mirror.Topic) bool { return b.restoring[t.Name] })
+}
 
 // judgeStandbys records what the topics lack that a mirror or a restore is writing. It runs before their
 // records are read, so the backup holds at least what it finds.

@@ -268,7 +268,7 @@ func (w *windowRun) checkNewPartitions(ctx context.Context) error {
 	}
 	var added []mirror.Partition
 	for _, t := range cluster.Topics {
-		if !isUserTopic(t) || w.excludes(t.Name) || w.Topics != nil && !w.Topics(t.Name) {
+		if !isUserTopic(t) || w.excludes(t.Name) || !w.selects(t.Name) || w.restoring[t.Name] {
 			continue
 		}
 		var known int32

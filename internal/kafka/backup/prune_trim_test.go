@@ -103,3 +103,29 @@ func TestRestore_UntilStartsFromATrimmedBackup(t *testing.T) {
 		r.equal([]string{r.read("r-gone"), r.read("r-table")}, []string{"0:in-gone", "0:a 1:b"})
 	})
 }
+
+func TestPrune_KeepsWhatTheClusterLostBeforeAFullBackup(t *testing.T) {
+	for newRecords := range 3 {
+		run(t, func(r *rig) {
+			r.createWithARecord("t")
+			n := r.Nodes[0]
+			n.Stop()
+			earlier := n.Disk.AfterKill()
+			n.Start()
+			r.write("t", "lost")
+			before := r.backup()
+			n.Stop()
+			n.Disk = earlier
+			n.Start()
+			for range newRecords {
+				r.write("t", "other")
+			}
+			for range 2 {
+				r.backupWith(backup.Options{Full: true}, 0)
+			}
+			r.equal(r.prune().Kept, 2)
+			r.restore(backup.RestoreOptions{Prefix: "r-", Backup: before.ID}, 0)
+			r.equal(r.read("r-t"), "0:in-t 1:lost")
+		})
+	}
+}

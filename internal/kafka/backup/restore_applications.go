@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/core/backup"
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/core/subjects"
 	"github.com/kalda/kalda/internal/format/appstate"
@@ -83,10 +84,19 @@ func (r *restoreRun) reads(topic string) bool { return r.selects(topic) || topic
 func (r *restoreRun) readSchemas(ctx context.Context) (*subjects.State, error) {
 	var registry apps.Registry
 	topic := r.manifest.Topic(schemalog.Topic)
-	if topic == nil || len(topic.Partitions) == 0 || topic.Partitions[0].End == 0 {
+	if topic == nil || len(topic.Partitions) == 0 {
 		return &registry.State, nil
 	}
+	for _, fault := range backup.Judge(topic, 0, nil) {
+		lacksSchemas := fault.Kind == backup.Stopped || fault.Cause == backupfile.CauseStandby
+		if lacksSchemas && !r.SkipDamaged {
+			return nil, fmt.Errorf("the backup may lack schemas: %s. Add --skip-damaged or --no-schemas", fault.Text)
+		}
+	}
 	saved := topic.Partitions[0]
+	if saved.End == 0 {
+		return &registry.State, nil
+	}
 	wanted := func(_ backupfile.PackID, c backupfile.Chunk) bool {
 		return c.Log == saved.Log && c.To > saved.Start && c.From < saved.End
 	}

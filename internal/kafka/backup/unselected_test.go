@@ -80,7 +80,7 @@ func TestBackup_UnselectedUnreadTopicDoesNotEndPruning(t *testing.T) {
 		time.Sleep(time.Second)
 		r.backupWith(backup.Options{}, 1)
 		for range 5 {
-			r.backupWith(backup.Options{Topics: only("b")}, 1)
+			r.backupWith(backup.Options{Topics: only("b")}, 0)
 			time.Sleep(time.Second)
 		}
 		if kept := r.prune().Kept; kept > 2 {

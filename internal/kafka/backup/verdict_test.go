@@ -256,3 +256,82 @@ func TestBackup_ContinuesArchivedPacksAfterAPrune(t *testing.T) {
 		r.equal(len(r.problems), 0)
 	})
 }
+
+func TestVerify_PassesOnceAWholeBackupFollowsAFailedOne(t *testing.T) {
+	run(t, func(r *rig) {
+		r.createWithARecord("t")
+		failed := r.backup()
+		r.freezeLatest("t", "source-unavailable")
+		r.backup()
+		r.equal([]int{r.verify(0).Intact, len(r.problems)}, []int{1, 0})
+		r.mentions(r.notices, string(failed.ID), "t-0 stopped")
+		v, err := r.repo().Verify(r.t.Context(), failed.ID)
+		r.must(err)
+		r.equal([]int{v.Incomplete, len(r.problems)}, []int{1, 1})
+	})
+}
+
+func TestBackup_NeverPassesAnUnfinishedRestoreAsWhole(t *testing.T) {
+	run(t, func(r *rig) {
+		r.createWithARecord("t")
+		r.backup()
+		r.write("t", "lost")
+		r.backup()
+		r.store.Set(r.find("lost"), nil)
+		d := r.another()
+		d.restore(backup.RestoreOptions{}, 1)
+		d.restore(backup.RestoreOptions{Prefix: "drill-"}, 1)
+
+		d.store = &d.Store
+		m := d.backupWith(backup.Options{}, 1)
+		d.mentions(d.problems, "topic t", "restore was unfinished")
+		d.mentions(m.Omissions, "drill-t")
+		d.equal([]int{len(m.Topics), d.verify(0).Incomplete}, []int{1, 1})
+		d.equal(d.restore(backup.RestoreOptions{Prefix: "r-"}, 1).Topics, 0)
+	})
+}
+
+func TestRestore_OfOneTopicNeedsWholeSchemas(t *testing.T) {
+	run(t, func(r *rig) {
+		r.createWithARecord("t")
+		r.CreateTopic("_schemas", 1, 1)
+		r.backup()
+		r.freezeLatest("_schemas", "source-unavailable")
+		o := backup.RestoreOptions{Topics: only("t"), Prefix: "r-"}
+		r.mentions(r.restoreError(o), "_schemas-0 stopped")
+		o.NoSchemas = true
+		r.equal(r.restore(o, 0).Topics, 1)
+	})
+}
+
+func TestBackup_FailsForHiddenSchemasUntilTheyAreExcluded(t *testing.T) {
+	run(t, func(r *rig) {
+		r.createWithARecord("t", "_schemas")
+		r.backup()
+		acl := kadm.NewACLs().Topics("_schemas").Allow("User:other").Operations(kadm.OpRead)
+		_, err := r.Admin().CreateACLs(r.t.Context(), acl.ResourcePatternType(kadm.ACLPatternLiteral))
+		r.must(err)
+		time.Sleep(time.Second)
+		r.backupWith(backup.Options{Topics: only("t")}, 1)
+		r.backupWith(backup.Options{Exclude: only("_schemas")}, 0)
+		r.backup()
+	}, authorizer[0], "allow.everyone.if.no.acl.found=true")
+}
+
+func TestRestore_UntilHeedsTheFaultsOfLaterBackups(t *testing.T) {
+	for _, cause := range []string{backupfile.CauseStandby, backupfile.CauseTransaction} {
+		run(t, func(r *rig) {
+			r.createWithARecord("t")
+			r.backup()
+			early := timeBetweenBackups()
+			r.write("t", "later")
+			late := timeBetweenBackups()
+			r.backup()
+			r.editLatest(func(m *backupfile.Manifest) { m.Topic("t").AddFault(cause, "it lacks a part") })
+			r.restore(backup.RestoreOptions{Prefix: "early-", Until: early}, 0)
+			r.restore(backup.RestoreOptions{Prefix: "refused-", Until: late}, 1)
+			r.backup()
+			r.restore(backup.RestoreOptions{Prefix: "late-", Until: late}, 0)
+		})
+	}
+}

@@ -26,7 +26,8 @@ type verification struct {
 }
 
 // Verify reads all that a restore of a backup would, or of all backups if id is empty. Each fault of a
-// verdict is a Problem.
+// verdict is a Problem, except those of a failed run that a whole latest backup has replaced. That run has
+// reported them itself, and a schedule that prunes only after verifying could never get rid of it.
 func (r *Repository) Verify(ctx context.Context, id backupfile.ID) (Verified, error) {
 	c, err := r.readCatalog(ctx)
 	if err != nil {
@@ -70,8 +71,12 @@ func (v *verification) check(ctx context.Context, m *backupfile.Manifest) error 
 	}
 	v.Bytes, v.damaged = v.bytes, nil
 	verdict := backup.JudgeTopics(stored, m.Topics...)
+	report := v.repo.problemf
+	if v.LatestIsWhole && !verdict.Has(backup.Lost) {
+		report = v.repo.noticef
+	}
 	for _, fault := range verdict {
-		v.repo.problemf("backup %s: %s", m.ID, fault.Text)
+		report("backup %s: %s", m.ID, fault.Text)
 	}
 	if v.backups() == 0 {
 		v.LatestIsWhole = verdict.Whole()

@@ -118,11 +118,13 @@ func (c *commandRun) verify(ctx context.Context) error {
 		return err
 	}
 	c.printf("Verified %s: %s intact.", cli.FormatBytes(v.Bytes), cli.CountOf(v.Intact, "backup"))
-	switch faulty := v.Damaged + v.Incomplete; {
-	case faulty > 0 && v.LatestIsWhole:
-		return fmt.Errorf("%s damaged or not whole. The latest is whole; --backup latest verifies only that", cli.CountOf(faulty, "earlier backup"))
+	switch {
+	case v.Damaged > 0 && v.LatestIsWhole:
+		return fmt.Errorf("%s damaged. The latest is whole; --backup latest verifies only that", cli.CountOf(v.Damaged, "earlier backup"))
 	case v.Damaged > 0:
 		return fmt.Errorf("%s damaged. New backups depend on old objects, so take the next one with --full", cli.CountOf(v.Damaged, "backup"))
+	case v.Incomplete > 0 && v.LatestIsWhole:
+		c.printf("Not whole, and replaced by the latest: %s.", cli.CountOf(v.Incomplete, "earlier backup"))
 	case v.Incomplete > 0:
 		return fmt.Errorf("%s not whole", cli.CountOf(v.Incomplete, "backup"))
 	}
