@@ -58,11 +58,11 @@ type history struct {
 	spans    []*span
 	complete bool // No later backup can add a record from before the time.
 
-	compacted         bool
-	mayLackTombstones bool
-	addsTransactions  bool  // after the base
-	gap               Range // the first offsets that the cluster deleted before a backup had copied them
-	diverged          bool  // A later copy does not continue the earlier one.
+	compacted        bool
+	newCopy          *span // the first of the last log, if the partition was copied anew
+	addsTransactions bool  // after the base
+	gap              Range // the first offsets that the cluster deleted before a backup had copied them
+	diverged         bool  // A later copy does not continue the earlier one.
 	survey
 }
 
@@ -293,7 +293,7 @@ func (l *Timeline) extend(h *history, p backupfile.Partition, retention mirror.R
 	}
 	if p.Log != before.log {
 		s.follows = before.last
-		h.mayLackTombstones = h.mayLackTombstones || at.endMs-l.sinceMs() > retention.DeleteRetentionMs
+		h.newCopy = s
 	}
 	h.entry.End, h.entry.Stop, h.entry.Undone = p.End, p.Stop, p.Undone
 	h.spans = append(h.spans, s)

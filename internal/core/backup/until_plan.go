@@ -19,6 +19,7 @@ const CauseUntil = "until"
 func (l *Timeline) Plan() (_ *backupfile.Manifest, notes []string) {
 	m := *cmp.Or(l.base, l.last)
 	m.ID, m.Time, m.NextLog, m.Increments, m.Topics = l.last.ID, l.last.Time, l.nextLog, l.increments, nil
+	m.Trimmed = l.last.Trimmed
 	deleted := map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(l.topics)) {
 		t := currentVersion(l.topics[name])
@@ -68,6 +69,7 @@ func (l *Timeline) planTopic(t *topicHistory) backupfile.Topic {
 	planned := t.first
 	planned.Partitions = nil
 	for _, h := range partitions {
+		l.preferNewCopy(h)
 		h.entry.End = h.end()
 		if h.evidence > byFastClock { // Whatever stopped a backup came after the time.
 			h.entry.Stop = nil
@@ -84,6 +86,22 @@ func (l *Timeline) planTopic(t *topicHistory) backupfile.Topic {
 	return planned
 }
 
+// preferNewCopy restores a compacted partition from its last log alone, if all of that precedes the time.
+// The log's holes may have held tombstones, so adding it to an earlier one could bring deleted keys back.
+func (l *Timeline) preferNewCopy(h *history) {
+	isEarly := h.evidence == uncut && h.keptEnd == h.entry.End && h.entry.Stop == nil
+	if h.newCopy == nil || !isEarly || !h.lacksValues() || h.newCopy.start > h.entry.Start {
+		return
+	}
+	for _, replaced := range h.spans[:slices.Index(h.spans, h.newCopy)] {
+		isReplaced := func(s *span) bool { return s == replaced }
+		l.spans[replaced.log] = slices.DeleteFunc(l.spans[replaced.log], isReplaced)
+		h.addsTransactions = h.addsTransactions || len(replaced.undone) > 0
+	}
+	h.newCopy.From = h.entry.Start
+	h.hole = Range{}
+}
+
 func (h *history) end() int64 {
 	if h.evidence == uncut {
 		return h.entry.End
@@ -94,7 +112,7 @@ func (h *history) end() int64 {
 // lacksValues reports whether compaction has removed added records whose successors the plan may not hold.
 func (h *history) lacksValues() bool {
 	hasHole := h.hole != Range{} && h.hole.From < h.end()
-	return h.compacted && hasHole && (h.evidence != uncut || h.mayLackTombstones)
+	return h.compacted && hasHole && (h.evidence != uncut || h.newCopy != nil)
 }
 
 // lossOf says why a partition would lack records from before the time, or returns "".

@@ -189,8 +189,26 @@ func TestTimeline_Compaction(t *testing.T) {
 	based().compact().anew(0).backup(200, "_ 120 _ 160").expect(t, "90 120 g=1", "")
 	based().compact().backup(200, "_ 120").expect(t, "90 120 g=1", "")
 	based().compact().backup(200, "110,_,120,160").expect(t, "90 110 120 g=1", "compaction")
-	based().compact().anew(0).backup(200, "_ _ 120").expect(t, "90 120 g=1", "compaction")
+	based().compact().anew(0).backup(200, "_ _ 120").expect(t, "120 g=1", "")
+	based().compact().anew(0).backup(200, "90 _ 120").expect(t, "90 120 g=1", "")
+	based().compact().anew(0).backup(200, "_ _ 120 160").expect(t, "90 120 g=1", "compaction")
+	based().compact().anew(1).backup(200, "_ 120").expect(t, "90 120 g=1", "compaction")
+
+	// Today's delete.retention.ms does not tell whether a tombstone has expired.
+	erased := based().compact()
+	delete(erased.topic.Overrides, "delete.retention.ms")
+	erased.anew(0).backup(200, "_ _ 120").expect(t, "120 g=1", "")
 	newShelf().compact().backup(200, "_ 160").expect(t, "g=0", "compaction")
+}
+
+func TestReplacedLog(t *testing.T) {
+	old := NewReplacedLog(newShelf().backup(100, "80 90").manifests[0].Topics[0].Partitions[0])
+	for batches, want := range map[string]bool{"80 90 95": false, "_ _ 95": false, "80": true, "80 91 95": true} {
+		chunk := newShelf().backup(200, batches).chunks["200"]
+		if old.IsRewound(chunk.Batches, chunk.To) != want {
+			t.Errorf("%s: want %v", batches, want)
+		}
+	}
 }
 
 func TestTimeline_SpecialTopics(t *testing.T) {

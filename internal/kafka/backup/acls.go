@@ -138,7 +138,7 @@ func (r *restoreRun) missingACLs(cluster source.Cluster, present []backupfile.AC
 	if len(wanted) == 0 {
 		return nil, nil
 	}
-	if r.renames() || len(r.topics) < len(r.manifest.Topics) {
+	if r.renames() || r.manifest.Trimmed || len(r.topics) < len(r.manifest.Topics) {
 		newNames, sameNames := map[string]string{}, map[string]string{}
 		for _, t := range r.topics {
 			if !t.exists { // Another topic of that name must not get these ACLs.
