@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/acl"
@@ -18,8 +20,13 @@ import (
 // being initialized, the share coordinators initialize them with the new offsets, and the group coordinator
 // records the results.
 func (b *Broker) serveAlterShareGroupOffsets(r *wire.Request, req *kmsg.AlterShareGroupOffsetsRequest) {
-	b.mirrorFence.Lock() // A copier's request is fenced like its OffsetCommit.
-	defer b.mirrorFence.Unlock()
+	fromCopier := slices.ContainsFunc(req.Topics, func(t kmsg.AlterShareGroupOffsetsRequestTopic) bool {
+		return mirrortag.Expected(&t.UnknownTags).State != mirrortag.None
+	})
+	if fromCopier { // See serveOffsetCommit.
+		b.mirrorFence.Lock()
+		defer b.mirrorFence.Unlock()
+	}
 	client := b.permissions(r)
 	img := b.Image()
 	resp := kmsg.NewPtrAlterShareGroupOffsetsResponse()
