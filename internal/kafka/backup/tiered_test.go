@@ -17,6 +17,13 @@ var tieredStorage = []string{
 }
 
 func TestRestore_TieredTopicLargerThanTheDisks(t *testing.T) {
+	// The small disk is once the leader's and once the follower's.
+	for node := range 2 {
+		t.Run(fmt.Sprint(node), func(t *testing.T) { restoreOntoSmallDisk(t, node) })
+	}
+}
+
+func restoreOntoSmallDisk(t *testing.T, node int) {
 	run(t, func(r *rig) {
 		const records, keyBytes, room = 200, 256 << 10, 64 << 20 // The values are as large as the keys.
 		r.CreateTopic("t", 1, 1, "remote.storage.enable=true", "segment.bytes=2097152")
@@ -27,9 +34,8 @@ func TestRestore_TieredTopicLargerThanTheDisks(t *testing.T) {
 
 		config := clustertest.Config{Combined: 1, Brokers: 1, Properties: tieredStorage}
 		small := &rig{Cluster: clustertest.New(r.t, config), t: r.t, store: r.store}
-		for _, disk := range []*vfs.Mem{small.Node(1).Disk, small.Node(2).Disk} {
-			disk.SetLimit(vfs.Usage{Bytes: disk.Usage().Bytes + room})
-		}
+		disk := small.Nodes[node].Disk
+		disk.SetLimit(vfs.Usage{Bytes: disk.Usage().Bytes + room})
 		small.restore(backup.RestoreOptions{ReplicationFactor: 2}, 0)
 		small.equal(small.overrides("t"), r.overrides("t"))
 		small.equal(strings.Count(small.Node(1).Log()+small.Node(2).Log(), "no space"), 0)

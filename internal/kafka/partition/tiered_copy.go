@@ -2,7 +2,11 @@ package partition
 
 // A mirror or a restore can write years of a tiered topic within hours, and faster than the store takes them.
 // So each replica uploads and deletes a copy's segments as they fill, instead of at the usual intervals. If
-// the disk fills all the same, the leader makes the copier wait.
+// the uploads fall behind all the same, the leader makes the copier wait.
+
+// maxOverdueSegments bounds the segments of a copy that are past their local retention and await an upload.
+// It protects the followers, whose free space the leader does not know.
+const maxOverdueSegments = 4
 
 // PacingDir is a Dir that can keep up with a tiered copy.
 type PacingDir interface {
@@ -34,17 +38,21 @@ func (p *Partition) scheduleTiering() {
 	}
 }
 
-// awaitsUploads reports whether a tiered copy takes no more batches for now: space is getting short, and an
-// upload would free some. A segment with an open transaction does not count, since it needs further batches.
+// awaitsUploads reports whether a tiered copy takes no more batches until an upload has freed some space. A
+// segment with an open transaction does not count, since it needs further batches.
 func (p *Partition) awaitsUploads() bool {
 	dir := p.pacingDir()
-	if dir == nil || !dir.HalfFull() {
+	if dir == nil {
 		return false
 	}
+	limit := maxOverdueSegments
+	if dir.HalfFull() {
+		limit = 1
+	}
 	sealed, err := p.Log().SealedSegmentsFrom(p.env.Remote.ConfirmedEnd(p))
-	if err != nil || len(sealed) == 0 {
+	if err != nil || len(sealed) < limit {
 		return false // The append reports any error.
 	}
 	expired, err := p.Log().ExpiredUpTo(p.env.Now().UnixMilli(), p.Bound(ReadCommitted))
-	return err == nil && expired >= sealed[0].End
+	return err == nil && expired >= sealed[limit-1].End
 }

@@ -14,7 +14,7 @@ import (
 
 // ErrUploading means that a tiered partition takes no more records until it has moved older ones off its
 // disk.
-var ErrUploading = errors.New("the destination's disk is over half full, so it first uploads older records to tiered storage")
+var ErrUploading = errors.New("the destination first uploads older records to tiered storage")
 
 // enableTiering tiers the copies of tiered topics. It does so only once, because the local retention must
 // suit the destination's disks: an operator may change it there, or set remote.storage.enable=false
