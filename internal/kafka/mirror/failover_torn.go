@@ -2,10 +2,12 @@ package mirror
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/cut"
 	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/mirrorlog"
 	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/kafka/mirror/source"
 )
@@ -39,7 +41,10 @@ func (s *session) reportTornTransactions(ctx context.Context, topics []*topic) {
 
 // reportSkippedWork names the topics that the groups' positions have not waited for.
 func (s *session) reportSkippedWork(topics []*topic) {
-	if len(s.journal.positionsIn(topics)) == 0 {
+	hasShareGroups := slices.ContainsFunc(topics, func(t *topic) bool {
+		return len(s.journal.itemsOf(t.Name, mirrorlog.SectionShareOffsets)) > 0
+	})
+	if len(s.journal.positionsIn(topics)) == 0 && !hasShareGroups {
 		return
 	}
 	var positionsAt time.Time

@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/kalda/kalda/internal/clock"
@@ -11,15 +10,16 @@ import (
 	"github.com/kalda/kalda/internal/kafka/mirror/source"
 )
 
-// maxAwaitedLag is how far a partition may be behind and still hold back the groups' positions.
+// maxAwaitedLag is how long a first copy, or a partition that keeps failing, holds back the groups'
+// positions. A group without any position could skip far more than that partition's results.
 const maxAwaitedLag = time.Minute
 
 // readGroupsBehindRecords returns the source's positions once the copy has the records that preceded them. An
 // application commits after it has written its results, so a position that came first could skip lost
 // results after a failover. Beside an error, it returns what it could read.
 //
-// If partitions fall far behind, it goes on without them. It then reads the positions again, because the
-// cause may be the loss of the source.
+// If it gives up on some partitions, it reads the positions again, because the cause may be the loss of the
+// source.
 func (c *copier) readGroupsBehindRecords(ctx context.Context) ([]mirror.Group, time.Time, error) {
 	givenUp := map[*partition]bool{}
 	for ctx.Err() == nil {
@@ -46,33 +46,49 @@ func (c *copier) awaitMarkers(ctx context.Context) time.Time {
 	return time.Now().Add(c.Interval / 8)
 }
 
-// awaitRecords reports whether the partitions have got what the source had at a time. It ignores those that
-// are stopped, given up or far behind. After maxAwaitedLag, it gives up those that it still awaits.
+// awaitRecords reports whether the partitions have got what the source had at a time. It waits for a backlog
+// of any size, but not for partitions that are stopped or given up. It returns false when it gives up more.
 func (c *copier) awaitRecords(ctx context.Context, at time.Time, givenUp map[*partition]bool) bool {
-	var awaited []*partition
+	awaited := map[*partition]*progress{}
 	c.mu.Lock()
 	for _, p := range c.partitions() {
-		givenUp[p] = givenUp[p] || !p.caughtUpAfter(at.Add(-maxAwaitedLag))
+		if p.firstCopy && !p.caughtUpAfter(at.Add(-maxAwaitedLag)) {
+			givenUp[p] = true
+		}
 		if !givenUp[p] {
-			awaited = append(awaited, p)
+			awaited[p] = &progress{offset: p.position.Offset, since: at}
 		}
 	}
 	c.mu.Unlock()
-	for time.Since(at) < maxAwaitedLag && clock.Sleep(ctx.Done(), c.Interval/8) {
+	for clock.Sleep(ctx.Done(), c.Interval/8) {
+		gaveUp := false
 		c.mu.Lock()
 		c.pollReader()
-		awaited = slices.DeleteFunc(awaited, func(p *partition) bool {
-			return p.caughtUpAfter(at) || p.stop != nil || c.find(p.Partition) != p
-		})
+		for p, last := range awaited {
+			switch {
+			case p.caughtUpAfter(at) || p.stop != nil || c.find(p.Partition) != p:
+				delete(awaited, p)
+			case !p.firstCopy && p.position.Offset > last.offset:
+				*last = progress{offset: p.position.Offset, since: time.Now()}
+			case !p.isFollowing() && time.Since(last.since) >= maxAwaitedLag:
+				givenUp[p], gaveUp = true, true
+			}
+		}
 		c.mu.Unlock()
-		if len(awaited) == 0 {
-			return true
+		if gaveUp || len(awaited) == 0 {
+			return !gaveUp
 		}
 	}
-	for _, p := range awaited {
-		givenUp[p] = true
-	}
-	return len(awaited) == 0
+	return false
 }
+
+// progress is the offset that a partition's copy has had since some time.
+type progress struct {
+	offset int64
+	since  time.Time
+}
+
+// isFollowing reports whether a copy has caught up before, and needs only time to do so again.
+func (p *partition) isFollowing() bool { return !p.firstCopy && p.assigned && p.err == nil }
 
 func (p *partition) caughtUpAfter(t time.Time) bool { return p.position.CaughtUpMs > t.UnixMilli() }

@@ -95,33 +95,86 @@ func TestGroups_PositionsWaitForTheResults(t *testing.T) {
 			p.from.commit("g", "t", 3, 0)
 			time.Sleep(30 * time.Second)
 			expect(p, "position while the results are behind", position(), 1)
-			want := int64(3) // One slow partition does not hold the groups back for ever.
 			if sourceIsLost {
 				p.from.Nodes[0].Kill()
-				want = 1
 			}
-			time.Sleep(2 * time.Minute)
-			expect(p, "position later", position(), want)
+			time.Sleep(3 * time.Minute)
 			p.succeeds(mirror.Failover)
-			if !sourceIsLost {
-				p.awaitNotice("results is older than the groups' positions")
-			}
+			expect(p, "position after the failover", position(), 1)
 		})
 	}
 }
 
-func TestGroups_PartitionsThatTakeTurnsDoNotHoldPositionsBack(t *testing.T) {
+func TestGroups_PositionsWaitForTheBacklogOfARestartedMirror(t *testing.T) {
 	withPair(t, func(p *pair) {
+		p.from.CreateTopicOn("results", []int32{1})
 		p.from.commit("g", "t", 1, 0)
+		p.succeeds(once)
+		producer := p.from.Producer(kgo.ProducerBatchCompression(kgo.NoCompression()))
+		for range 100 {
+			p.from.check(nil, p.from.send(producer, "results", "", strings.Repeat("x", 20_000)))
+		}
+		p.from.commit("g", "t", 3, 0)
+		time.Sleep(2 * time.Minute)
 		p.config.Rate = 20_000
 		p.start()
+		time.Sleep(80 * time.Second)
+		await(p, "position", 3, func() int64 { return p.to.committed("g", "t").At })
+		p.expectCopy("results", 0)
+	})
+}
+
+func TestGroups_PositionsPassAPartitionThatKeepsFailing(t *testing.T) {
+	withBrokers(t, 2, 1, func(p *pair) {
+		p.from.CreateTopicOn("__consumer_offsets", []int32{1}, "cleanup.policy=compact")
+		p.from.CreateTopicOn("results", []int32{2})
+		p.from.commit("g", "t", 1, 0)
+		p.start()
 		p.awaitNotice("Copied the positions")
+		p.from.Node(2).Kill()
+		time.Sleep(15 * time.Second)
+		p.from.commit("g", "t", 3, 0)
+		time.Sleep(3 * time.Minute)
+		expect(p, "position", p.to.committed("g", "t").At, 3)
+		p.fails(rehearse, "results")
+		p.awaitNotice("results is older than the groups' positions")
+	})
+}
+
+// The coordinator cannot reach the leader of the results, so their marker is late.
+func TestGroups_PositionsWaitForCommitMarkers(t *testing.T) {
+	withBrokers(t, 2, 1, func(p *pair) {
+		p.from.CreateTopicOn("__consumer_offsets", []int32{1}, "cleanup.policy=compact")
+		p.from.CreateTopicOn("__transaction_state", []int32{1}, "cleanup.policy=compact")
+		p.from.CreateTopicOn("results", []int32{2})
+		p.from.commit("g", "t", 1, 0)
+		end := p.from.begin("results", "result")
+		p.start()
+		p.awaitNotice("Copied the positions")
+		p.from.Net.Partition(p.from.Node(1).Host, p.from.Node(2).Host)
+		end(kgo.TryCommit)
+		p.from.commit("g", "t", 3, 0)
+		time.Sleep(15 * time.Second)
+		position := func() int64 { return p.to.committed("g", "t").At }
+		expect(p, "position without the marker", position(), 1)
+		p.from.Net.Heal()
+		await(p, "position", 3, position)
+		expect(p, "results", p.to.values("results"), "result")
+	}, "broker.session.timeout.ms=60000")
+}
+
+func TestGroups_FirstCopiesThatTakeTurnsDoNotHoldPositionsBack(t *testing.T) {
+	withPair(t, func(p *pair) {
+		p.from.commit("g", "t", 1, 0)
+		p.succeeds(once)
 		p.from.CreateTopic("big", 120, 1)
 		producer := p.from.Producer(kgo.ProducerBatchCompression(kgo.NoCompression()))
 		for i := range int32(240) {
 			record := &kgo.Record{Topic: "big", Partition: i % 120, Value: make([]byte, 70_000)}
 			p.from.check(nil, producer.ProduceSync(p.Context(), record).FirstErr())
 		}
+		p.config.Rate = 20_000
+		p.start()
 		time.Sleep(30 * time.Second)
 		p.from.commit("g", "t", 3, 0)
 		time.Sleep(150 * time.Second)
