@@ -81,7 +81,7 @@ func (m *Mirror) State() MirrorState {
 	hasRecords := hasCaughtUp && delay <= maxMirrorDelay
 	hasGroups := m.Status.Time.Sub(m.Status.Groups) <= maxMirrorDelay
 	switch {
-	case m.Status.Omission == mirrorlog.Missing || m.Status.Omission == mirrorlog.Unreadable:
+	case m.Status.Omission.IsRetried():
 		return StateFailing
 	case m.Status.Omission != "":
 		return StateOmitted

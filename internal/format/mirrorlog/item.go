@@ -5,13 +5,18 @@ import "github.com/twmb/franz-go/pkg/kbin"
 // Section says what the items of a Scope hold.
 type Section int32
 
-// The sections. The owner of the last is a topic's name, and that of the others is the source's cluster id.
+// The sections. SectionOwners gives the owner of the first three.
 const (
-	SectionSettings     Section = iota // an appstate.Setting, as JSON
-	SectionNotes                       // an appstate.Note, as JSON
-	SectionSchemas                     // the value of a record of _schemas, named by its key
-	SectionRegistry                    // the id of the destination's _schemas, once a switch has filled it
-	SectionShareOffsets                // the Position of a share group
+	SectionSettings Section = iota // an appstate.Setting, as JSON
+	SectionNotes                   // an appstate.Note, as JSON
+	SectionSchemas                 // the value of a record of _schemas, named by its key
+	// SectionRegistry has the id of the destination's _schemas, once a switch has filled it. The source's
+	// cluster id owns it.
+	SectionRegistry
+	// SectionShareOffsets has the Position of each share group. A topic's name owns it.
+	SectionShareOffsets
+	// SectionOwners has an owner for the id of each of the source's topics. The source's cluster id owns it.
+	SectionOwners
 )
 
 // Scope names a set of items. Items are the records of KindItem, which release 0.4.0 passes over. They keep

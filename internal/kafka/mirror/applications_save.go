@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kalda/kalda/internal/format/appstate"
+	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
 	"github.com/kalda/kalda/internal/format/printable"
 	"github.com/kalda/kalda/internal/format/schemalog"
@@ -36,12 +37,20 @@ type applications struct {
 	registry apps.Registry
 	hidden   bool // The source denies _schemas.
 	unsaved  bool
-	told     bool // The operator knows when the schemas arrive.
+	owners   []string // under which it is saved
+	told     bool     // The operator knows when the schemas arrive.
 }
 
 // saveApplications follows the schemas in every call, because new records depend on them at once.
 func (c *copier) saveApplications(ctx context.Context) error {
 	a := &c.applications
+	owners, err := c.assignOwners(ctx)
+	if err != nil || len(owners) == 0 {
+		return err
+	}
+	if !slices.Equal(owners, a.owners) {
+		a.owners, a.unsaved = owners, true
+	}
 	isDue := time.Since(a.readAt) >= settingsInterval
 	var schemasErr error
 	if c.needsSchemas() && (isDue || !a.hidden) {
@@ -58,7 +67,7 @@ func (c *copier) saveApplications(ctx context.Context) error {
 		if err := c.confirmSource(ctx); err != nil { // Otherwise each request would time out in its turn.
 			return err
 		}
-		state = apps.Read(ctx, c.from, c.savedState(c.cluster), true)
+		state = apps.Read(ctx, c.from, c.savedState(owners[0]), true)
 	}
 	// What was read from a dying source, or from its replacement, must not take the place of what is saved.
 	if err := c.confirmSource(ctx); err != nil {
@@ -139,12 +148,18 @@ func (c *copier) writeApplications(ctx context.Context, schemasComplete bool) er
 		notes = append(notes, appstate.Note{What: what, Name: printable.Name(key.Subject)})
 	}
 	settings := encodeItems(a.state.Settings, appstate.Setting.Name)
-	records := slices.Concat(
-		c.journal.itemChanges(c.cluster, mirrorlog.SectionSettings, settings),
-		c.journal.itemChanges(c.cluster, mirrorlog.SectionNotes, encodeItems(notes, noteName)),
-	)
+	sections := map[mirrorlog.Section]items{
+		mirrorlog.SectionSettings: settings,
+		mirrorlog.SectionNotes:    encodeItems(notes, noteName),
+	}
 	if schemasComplete && a.registry.End > 0 { // If the source has lost its registry, the saved one is the last.
-		records = append(records, c.journal.itemChanges(c.cluster, mirrorlog.SectionSchemas, schemas)...)
+		sections[mirrorlog.SectionSchemas] = schemas
+	}
+	var records []batch.Record
+	for _, owner := range a.owners {
+		for section, wanted := range sections {
+			records = append(records, c.journal.itemChanges(owner, section, wanted)...)
+		}
 	}
 	err := c.journal.write(ctx, mirrorlog.CheckpointPartition, records)
 	a.unsaved = err != nil || !schemasComplete

@@ -5,6 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/kalda/kalda/internal/kafka/mirror"
 	"github.com/kalda/kalda/internal/testing/appstest"
 )
@@ -85,6 +88,7 @@ func TestApplications_ATakenIDStopsAPromotion(t *testing.T) {
 		from.Register("t-value", 1)
 		to.Register("refunds-value", 1)
 		p.succeeds(once)
+		p.fails(rehearse, "would decode the records of t with other schemas")
 		p.fails(mirror.Promote, "would decode the records of t with other schemas")
 		p.awaitNotice("t-value (id 1)")
 		expect(p, "state", p.status("t").State, mirror.StateMirroring)
@@ -105,5 +109,103 @@ func TestApplications_ShareGroupsFollowTheSourceUntilTheyMove(t *testing.T) {
 		p.succeeds(mirror.Promote)
 		expect(p, "share groups", to.ShareOffsets(), "early:3 late:2 rewound:0")
 		p.awaitNotice("are not moved back: early")
+	})
+}
+
+func TestApplications_ATakenIDDoesNotStopAFailover(t *testing.T) {
+	withApplications(t, func(p *pair, from, to appstest.Site) {
+		from.Register("t-value", 1)
+		to.Register("refunds-value", 1)
+		p.succeeds(once)
+		p.succeeds(mirror.Failover)
+		p.awaitNotice("name other schemas on the destination: t-value (id 1)")
+	})
+}
+
+// Container images give every cluster the same id.
+func TestApplications_OfTwoSourcesWithOneIDStayApart(t *testing.T) {
+	withApplications(t, func(p *pair, from, to appstest.Site) {
+		from.Register("t-value", 1)
+		from.SetQuota(new("ann"), 1)
+		p.succeeds(once)
+		other := newSite(p.T, sourceID, 1)
+		other.CreateTopic("u", 1, 1)
+		appstest.On(p.T, other.Cluster).Register("u-value", 1)
+		p.config.Source = other.ClientOptions()
+		p.only("u")
+		p.succeeds(once)
+		p.only("t")
+		p.succeeds(withoutSource(mirror.Failover))
+		expect(p, "schemas", to.Schemas(), "1:t-value")
+		expect(p, "settings", to.Settings(), `user "ann"=1`)
+	})
+}
+
+func TestApplications_OfTwoMirrorsOfOneSourceFailOverTogether(t *testing.T) {
+	withApplications(t, func(p *pair, from, to appstest.Site) {
+		from.Register("t-value", 1)
+		from.AddUser("ann")
+		p.succeeds(once)
+		p.from.CreateTopic("u", 1, 1)
+		from.Register("u-value", 2)
+		p.only("u")
+		p.succeeds(once)
+		p.config.Topics = nil
+		leftBehind := p.succeeds(withoutSource(mirror.Status)).LeftBehind
+		expect(p, "left behind", strings.Join(leftBehind, "\n"), "the SCRAM passwords of these users: ann")
+		p.succeeds(withoutSource(mirror.Failover))
+		expect(p, "schemas", to.Schemas(), "1:t-value 2:u-value")
+	})
+}
+
+func TestApplications_ShareGroupsThatCannotBeCopiedAreReported(t *testing.T) {
+	withApplications(t, func(p *pair, from, _ appstest.Site) {
+		p.to.CreateTopic("local", 1, 1)
+		p.to.commit("workers", "local", 0, -1) // A consumer group has taken the name.
+		from.SetShareOffset("workers", 1)
+		p.start()
+		time.Sleep(3 * time.Minute)
+		p.fails(verdict, "the share group workers")
+		p.to.check(p.to.admin.DeleteGroups(p.Context(), "workers"))
+		time.Sleep(time.Minute)
+		p.succeeds(verdict)
+	})
+}
+
+func TestApplications_AShareMemberOnEitherSideStopsAPromotion(t *testing.T) {
+	withApplications(t, func(p *pair, from, to appstest.Site) {
+		from.SetShareOffset("workers", 3)
+		p.succeeds(once)
+		p.config.Timeout = 10 * time.Second
+		promoteBesideMember := func(s *site, want string) {
+			member := s.Client(kgo.ShareGroup("workers"), kgo.ConsumeTopics("t"))
+			defer member.Close()
+			time.Sleep(10 * time.Second)
+			p.fails(mirror.Promote, want)
+			expect(p, "state", p.status("t").State, mirror.StateMirroring)
+		}
+		promoteBesideMember(p.from, "still have members on the source: workers")
+		p.from.Produce("t", 0, "d", "e")
+		from.SetShareOffset("workers", 5)
+		promoteBesideMember(p.to, "the share group workers")
+		p.succeeds(mirror.Promote)
+		expect(p, "moved", strings.HasPrefix(to.ShareOffsets(), "workers:5"), true)
+	})
+}
+
+func TestApplications_TokensAndPrincipalsAreNamed(t *testing.T) {
+	withPair(t, func(p *pair) {
+		from := newSecuredSite(p.T, otherID, "delegation.token.secret.key=secret")
+		from.CreateTopic("t", 1, 1)
+		p.config.Source = from.as("admin")
+		client, err := kgo.NewClient(p.config.Source...)
+		from.check(nil, err)
+		defer client.Close()
+		token, err := kadm.NewClient(client).CreateDelegationToken(p.Context(), kadm.CreateDelegationToken{})
+		from.check(nil, err)
+		p.succeeds(once)
+		expect(p, "left behind", strings.Join(p.succeeds(mirror.Status).LeftBehind, "\n"),
+			"the ACLs of these principals: User:reader (3), User:writer (3)\n"+
+				"these delegation tokens: "+token.TokenID+" of admin")
 	})
 }

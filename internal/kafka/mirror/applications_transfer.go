@@ -24,56 +24,65 @@ const (
 	transferTimeout = 30 * time.Second
 )
 
-func (s *session) savedState(cluster string) appstate.State {
+func (s *session) savedState(owner string) appstate.State {
 	return appstate.State{
-		Settings: decodeItems[appstate.Setting](s.journal.itemsOf(cluster, mirrorlog.SectionSettings)),
-		Notes:    decodeItems[appstate.Note](s.journal.itemsOf(cluster, mirrorlog.SectionNotes)),
+		Settings: decodeItems[appstate.Setting](s.journal.itemsOf(owner, mirrorlog.SectionSettings)),
+		Notes:    decodeItems[appstate.Note](s.journal.itemsOf(owner, mirrorlog.SectionNotes)),
 	}
 }
 
 // savedTransfer returns the transfer of what the journal holds for some topics of a source.
-func (s *session) savedTransfer(cluster string, topics []*topic) apps.Transfer {
+func (s *session) savedTransfer(from saved, topics []*topic) apps.Transfer {
 	transfer := apps.Transfer{
-		Client: s.to, State: s.savedState(cluster), Groups: s.Groups, Topics: map[string]bool{},
+		Client: s.to, State: s.savedState(from.owner), Groups: s.Groups, Topics: map[string]bool{},
 	}
 	for _, t := range topics {
-		transfer.Topics[t.Name] = true
+		transfer.Topics[t.Name] = t.Setting.Source.Cluster == from.cluster
 	}
 	transfer.IsCopy = func(t mirror.Topic) bool {
 		found := destination.Mirror{Name: t.Name, ID: t.ID}
 		if done, promoted := s.journal.promotion(found); promoted {
-			return done.Cluster == cluster
+			return done.Cluster == from.cluster
 		}
 		return transfer.Topics[t.Name] // A default quota would also slow the mirror of the remaining topics.
 	}
 	if !s.NoSchemas && !transfer.Topics[schemalog.Topic] {
 		transfer.Schemas = new(subjects.State)
-		for key, value := range s.journal.itemsOf(cluster, mirrorlog.SectionSchemas) {
+		for key, value := range s.journal.itemsOf(from.owner, mirrorlog.SectionSchemas) {
 			_ = transfer.Schemas.Apply(schemalog.Record{Key: []byte(key), Value: []byte(value)}) // It was exported.
 		}
 	}
 	return transfer
 }
 
-// leftBehind names what a switch of the topics would not bring along.
-func (s *session) leftBehind(ctx context.Context, topics []*topic) []string {
+// previewTransfer names what a switch of the topics would not bring along, and the topics whose records the
+// destination's registry would then misread.
+func (s *session) previewTransfer(ctx context.Context, topics []*topic,
+) (leftBehind []string, misread map[string]bool) {
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
-	bySource := map[string][]*topic{}
-	for _, t := range topics {
-		bySource[t.Setting.Source.Cluster] = append(bySource[t.Setting.Source.Cluster], t)
-	}
 	var notes []appstate.Note
-	for cluster, topics := range bySource {
-		transfer := s.savedTransfer(cluster, topics)
+	misread = map[string]bool{}
+	for _, from := range s.savedFor(topics) {
+		transfer := s.savedTransfer(from, topics)
 		transfer.DryRun = true
 		result, err := transfer.Run(ctx)
 		notes = append(notes, result.Notes...)
+		maps.Copy(misread, result.Misread)
 		if err != nil {
 			notes = append(notes, appstate.Note{What: "what could not be checked", Name: err.Error()})
 		}
 	}
-	return appstate.Lines(notes)
+	return appstate.Lines(notes), misread
+}
+
+// misreadError returns nil if there are no such topics.
+func misreadError(topics map[string]bool) error {
+	if len(topics) == 0 {
+		return nil
+	}
+	return fmt.Errorf("the destination's registry would decode the records of %s with other schemas. Let their clients keep their own registry, and add --no-schemas",
+		abbreviate(slices.Sorted(maps.Keys(topics))))
 }
 
 // transferForPromotion reads the source once more. It changes nothing if records would be misread.
@@ -90,7 +99,11 @@ func (c *copier) transferForPromotion(ctx context.Context, topics []*topic) erro
 		if err := c.journal.refresh(ctx); err != nil {
 			return err
 		}
-		transfer = c.savedTransfer(c.cluster, topics)
+		all := c.savedFor(topics)
+		if len(all) == 0 {
+			return errNothingMirrored
+		}
+		transfer = c.savedTransfer(all[0], topics) // The others have just got the same items.
 		if registry := &c.applications.registry; transfer.Schemas != nil && registry.End > 0 {
 			transfer.Schemas = &registry.State // The journal lacks very large schemas.
 		}
@@ -102,10 +115,9 @@ func (c *copier) transferForPromotion(ctx context.Context, topics []*topic) erro
 	if err != nil {
 		return err
 	}
-	if len(preview.Misread) > 0 {
+	if err := misreadError(preview.Misread); err != nil {
 		c.announceTransfer(preview)
-		return fmt.Errorf("the destination's registry would decode the records of %s with other schemas. Let their clients keep their own registry, and add --no-schemas",
-			abbreviate(slices.Sorted(maps.Keys(preview.Misread))))
+		return err
 	}
 	return c.runTransfer(ctx, c.cluster, transfer)
 }
@@ -119,14 +131,20 @@ func (s *session) transferForFailover(ctx context.Context, topics []*topic) erro
 		done, decided := s.journal.promotion(t.Mirror)
 		return decided && !done.Failover
 	})
-	if len(topics) == 0 {
-		return nil
-	}
-	cluster := topics[0].Setting.Source.Cluster
-	if err := s.runTransfer(ctx, cluster, s.savedTransfer(cluster, topics)); err != nil {
-		return fmt.Errorf("%w. The topics take writes, but run the command again before you register a schema", err)
+	s.noteUnsaved(topics)
+	for _, from := range s.savedFor(topics) {
+		if err := s.runTransfer(ctx, from.cluster, s.savedTransfer(from, topics)); err != nil {
+			return fmt.Errorf("%w. The topics take writes, but run the command again before you register a schema", err)
+		}
 	}
 	return nil
+}
+
+// noteUnsaved warns if only a mirror of release 0.4.0 has copied the topics.
+func (s *session) noteUnsaved(topics []*topic) {
+	if len(topics) > 0 && len(s.savedFor(topics)) == 0 {
+		s.noticef("No mirror has saved quotas or schemas for these topics. Release 0.4.0 copies no quotas or share groups, and schemas only as the topic _schemas.")
+	}
 }
 
 func (s *session) runTransfer(ctx context.Context, cluster string, transfer apps.Transfer) error {

@@ -15,6 +15,8 @@ const (
 	// A problem is announced once it has lasted for problemGrace, so that an election passes in silence.
 	problemGrace    = 5 * time.Second
 	problemReminder = time.Minute
+	// lastingProblem outlasts the failover of a broker in either cluster.
+	lastingProblem = 30 * time.Second
 )
 
 // task names something that is tried again and again. It completes "cannot".
@@ -41,6 +43,7 @@ type problems struct {
 
 type problem struct {
 	err        error
+	since      time.Time
 	announceAt time.Time
 	announced  bool
 }
@@ -57,21 +60,24 @@ func (ps *problems) note(what task, err error) {
 		}
 		delete(ps.current, what)
 	case p == nil:
-		ps.current[what] = &problem{err: err, announceAt: time.Now().Add(problemGrace)}
+		ps.current[what] = &problem{err: err, since: time.Now(), announceAt: time.Now().Add(problemGrace)}
 	case time.Now().Before(p.announceAt):
 		p.err = err
 	default:
-		*p = problem{err: err, announceAt: time.Now().Add(problemReminder), announced: true}
+		*p = problem{err: err, since: p.since, announceAt: time.Now().Add(problemReminder), announced: true}
 		ps.notice("Cannot %s, and trying again: %v.", what, err)
 	}
 }
 
 // describe returns the problem of the first of the tasks that has one, or "".
-func (ps *problems) describe(tasks ...task) string {
+func (ps *problems) describe(tasks ...task) string { return ps.describeOlder(0, tasks...) }
+
+// describeOlder is describe for the problems that have lasted for some time.
+func (ps *problems) describeOlder(age time.Duration, tasks ...task) string {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	for _, what := range tasks {
-		if p := ps.current[what]; p != nil {
+		if p := ps.current[what]; p != nil && time.Since(p.since) >= age {
 			return fmt.Sprintf("cannot %s: %v", what, p.err)
 		}
 	}

@@ -33,13 +33,16 @@ func (s *session) rehearse(ctx context.Context, v *standby) (Report, error) {
 	if err := s.raiseRetention(ctx, topics); err != nil {
 		return Report{}, err
 	}
+	s.reportSkippedWork(topics)
+	s.noteUnsaved(topics)
 	decisions := map[string]mirrorlog.Promotion{}
 	for _, t := range topics {
 		decisions[t.Name] = t.promotion(copies, true)
 	}
 	r := s.reportStandby(v)
 	r.DryRun = true
-	r.LeftBehind = s.leftBehind(ctx, topics)
+	leftBehind, misread := s.previewTransfer(ctx, topics)
+	r.LeftBehind = leftBehind
 	var unfinished error
 	for i, t := range r.Topics {
 		decision, ok := decisions[t.Name]
@@ -51,5 +54,5 @@ func (s *session) rehearse(ctx context.Context, v *standby) (Report, error) {
 			unfinished = fmt.Errorf("the first copy of %s has not finished", t.Name)
 		}
 	}
-	return r, cmp.Or(r.Verdict(), unfinished)
+	return r, cmp.Or(r.Verdict(), unfinished, misreadError(misread))
 }

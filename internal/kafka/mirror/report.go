@@ -159,8 +159,14 @@ func (c *copier) reportTopic(t *topic) TopicReport {
 		r.Heartbeat = time.Now()
 	}
 	if t.state == StateMirroring && r.Omission == "" {
-		besideRecords := c.problems.describe(copyGroups, copyShareGroups, saveApplications)
-		r.Problem = cmp.Or(c.problems.describe(followTopics), r.Problem, besideRecords)
+		r.Problem = cmp.Or(c.problems.describe(followTopics), r.Problem, c.problems.describe(copyGroups))
+	}
+	// A status has the age of the records and of the consumer groups. Nothing else would show these faults.
+	if t.state == StateMirroring && r.Omission == "" && r.Problem == "" {
+		r.Problem = c.problems.describeOlder(lastingProblem, copyShareGroups, saveApplications, auditCopies)
+		if r.Problem != "" {
+			r.Omission = mirrorlog.Incomplete
+		}
 	}
 	return r.judged(cmp.Or(c.followingSince, r.Heartbeat)) // Another command returns its own errors.
 }

@@ -30,9 +30,9 @@ type securedSite struct {
 	roots *x509.CertPool
 }
 
-func newSecuredSite(t *testing.T, id string) securedSite {
+func newSecuredSite(t *testing.T, id string, properties ...string) securedSite {
 	ca := certtest.NewCA(t)
-	s := securedSite{roots: x509.NewCertPool(), site: newSite(t, id, 1,
+	properties = append(properties,
 		"listeners=PLAINTEXT://node1:9092,CONTROLLER://node1:9093,USERS://node1:9094",
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,USERS:SASL_SSL",
 		"ssl.keystore.type=PEM", "ssl.keystore.location="+ca.Issue("node", "node1").Path,
@@ -40,7 +40,8 @@ func newSecuredSite(t *testing.T, id string) securedSite {
 		"super.users=User:admin;User:ANONYMOUS", "sasl.enabled.mechanisms=PLAIN",
 		"listener.name.users.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_admin=pw user_reader=pw user_writer=pw;",
 		"kalda.schema.registry.listener=:8081", "kalda.http.plaintext.login.enable=true",
-	)}
+	)
+	s := securedSite{roots: x509.NewCertPool(), site: newSite(t, id, 1, properties...)}
 	pem, err := os.ReadFile(ca.TrustStore().Path)
 	s.check(nil, err)
 	s.roots.AppendCertsFromPEM(pem)

@@ -56,7 +56,7 @@ func (s *session) status(ctx context.Context) (Report, error) {
 	}
 	s.glanceAtSource(ctx, v)
 	r := s.reportStandby(v)
-	r.LeftBehind = s.leftBehind(ctx, v.unreleased())
+	r.LeftBehind, _ = s.previewTransfer(ctx, v.unreleased())
 	return r, nil
 }
 
