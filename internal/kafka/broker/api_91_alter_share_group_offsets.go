@@ -16,14 +16,15 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
+func isShareOffsetFromCopier(t kmsg.AlterShareGroupOffsetsRequestTopic) bool {
+	return mirrortag.Expected(&t.UnknownTags).State != mirrortag.None
+}
+
 // serveAlterShareGroupOffsets works in three steps. The group coordinator records that the partitions are
 // being initialized, the share coordinators initialize them with the new offsets, and the group coordinator
 // records the results.
 func (b *Broker) serveAlterShareGroupOffsets(r *wire.Request, req *kmsg.AlterShareGroupOffsetsRequest) {
-	fromCopier := slices.ContainsFunc(req.Topics, func(t kmsg.AlterShareGroupOffsetsRequestTopic) bool {
-		return mirrortag.Expected(&t.UnknownTags).State != mirrortag.None
-	})
-	if fromCopier { // See serveOffsetCommit.
+	if slices.ContainsFunc(req.Topics, isShareOffsetFromCopier) { // See serveOffsetCommit.
 		b.mirrorFence.Lock()
 		defer b.mirrorFence.Unlock()
 	}
