@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/health"
+	"github.com/kalda/kalda/internal/format/mirrorlog"
 )
 
 // JudgeStandby says what a backup lacks because its topic is itself a copy, or "" if that copy is current.
@@ -24,6 +25,8 @@ func JudgeStandby(m *health.Mirror) (text string, isFault bool) {
 		return "it was a standby, and may be stale: no mirror had reported on it", false
 	case state == health.StateStopped:
 		return fmt.Sprintf("it was a standby whose mirror had stopped: %q", m.Status.Cause), true
+	case m.Status.Omission == mirrorlog.Incomplete && hasCaughtUp:
+		return fmt.Sprintf("it was a standby whose mirror copied its records, but reported: %q", m.Status.Problem), false
 	case m.Status.Omission != "":
 		return fmt.Sprintf("it was a standby that its mirror did not copy: %q", m.Status.Problem), true
 	case !hasCaughtUp:

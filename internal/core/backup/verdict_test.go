@@ -48,6 +48,7 @@ func TestJudgeStandby(t *testing.T) {
 		{func(m *health.Mirror) { m.Setting.State = mirrortag.Sealed }, "promotion", false},
 		{func(m *health.Mirror) { m.Setting.Source.Restore = true }, "restore was unfinished", true},
 		{func(m *health.Mirror) { m.Status.Stopped = 1 }, "had stopped", true},
+		{func(m *health.Mirror) { m.Status.Omission = mirrorlog.Incomplete }, "copied its records", false},
 		{func(m *health.Mirror) { m.Status.Omission = mirrorlog.Unreadable }, "did not copy", true},
 		{func(m *health.Mirror) { m.Status.CaughtUp, m.Status.Lag = time.Time{}, 7 }, "lacked 7", true},
 	} {

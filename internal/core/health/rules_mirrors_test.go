@@ -84,6 +84,7 @@ func TestMirrorNotCopiedAgreesWithTheFindings(t *testing.T) {
 		{"", "", func() {}},
 		{"warning:mirror-failing", "why", func() { omit(mirrorlog.Missing) }},
 		{"warning:mirror-failing", "why", func() { omit(mirrorlog.Unreadable) }},
+		{"warning:mirror-failing", "why", func() { omit(mirrorlog.Incomplete) }},
 		{"error:mirror-stopped", "why", func() { omit(mirrorlog.Refused) }},
 		{"error:mirror-stopped", "why", func() { omit(mirrorlog.Stranded) }},
 		{"error:mirror-stopped", "why", func() { omit("of a later release") }},
