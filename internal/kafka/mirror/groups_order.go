@@ -60,7 +60,11 @@ func (c *copier) awaitRecords(ctx context.Context, at time.Time, givenUp map[*pa
 		}
 	}
 	c.mu.Unlock()
-	for clock.Sleep(ctx.Done(), c.Interval/8) {
+	for askedAt := at; clock.Sleep(ctx.Done(), c.Interval/8); {
+		if time.Since(askedAt) >= maxAwaitedLag/4 {
+			c.dropComplete(ctx, awaited)
+			askedAt = time.Now()
+		}
 		gaveUp := false
 		c.mu.Lock()
 		c.pollReader()
@@ -80,6 +84,23 @@ func (c *copier) awaitRecords(ctx context.Context, at time.Time, givenUp map[*pa
 		}
 	}
 	return false
+}
+
+// dropComplete ends the wait for the partitions that lack nothing. A throttled reader may not get to an idle
+// one for minutes.
+func (c *copier) dropComplete(ctx context.Context, awaited map[*partition]*progress) {
+	var names []mirror.Partition
+	for p := range awaited {
+		names = append(names, p.Partition)
+	}
+	ends, _ := source.Offsets(ctx, c.from, names) // A partition without an answer stays awaited.
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for p := range awaited {
+		if end, known := ends[p.Partition]; known && p.position.Offset == end.HighWatermark {
+			delete(awaited, p)
+		}
+	}
 }
 
 // progress is the offset that a partition's copy has had since some time.
