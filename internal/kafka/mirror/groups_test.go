@@ -2,6 +2,7 @@ package mirror_test
 
 import (
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -166,15 +167,18 @@ func TestGroups_PositionsWaitForCommitMarkers(t *testing.T) {
 func TestGroups_FirstCopiesThatTakeTurnsDoNotHoldPositionsBack(t *testing.T) {
 	withPair(t, func(p *pair) {
 		p.from.commit("g", "t", 1, 0)
-		p.succeeds(once)
+		var filled atomic.Bool
+		p.config.Topics = func(name string) bool { return name != "big" || filled.Load() }
+		p.config.Rate = 20_000
+		p.start()
+		p.awaitNotice("Copied the positions")
 		p.from.CreateTopic("big", 120, 1)
 		producer := p.from.Producer(kgo.ProducerBatchCompression(kgo.NoCompression()))
 		for i := range int32(240) {
 			record := &kgo.Record{Topic: "big", Partition: i % 120, Value: make([]byte, 70_000)}
 			p.from.check(nil, producer.ProduceSync(p.Context(), record).FirstErr())
 		}
-		p.config.Rate = 20_000
-		p.start()
+		filled.Store(true)
 		time.Sleep(30 * time.Second)
 		p.from.commit("g", "t", 3, 0)
 		time.Sleep(150 * time.Second)
