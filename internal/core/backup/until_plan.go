@@ -45,17 +45,35 @@ func (l *Timeline) Plan() (_ *backupfile.Manifest, notes []string) {
 	return &m, notes
 }
 
+// Fallback returns the base if it has a whole copy of a topic and the plan goes beyond it, or else nil.
+func (l *Timeline) Fallback(topic string) *backupfile.Manifest {
+	if l.base == nil || l.base == l.last {
+		return nil
+	}
+	if t := l.base.Topic(topic); t == nil || !JudgeTopics(nil, *t).Whole() {
+		return nil
+	}
+	return l.base
+}
+
 // currentVersion returns the topic that had its name at the time: the first, unless a later one was in use by
 // then, or the base knew that the first was gone.
 func currentVersion(versions []*topicHistory) *topicHistory {
 	current := versions[0]
 	for _, t := range versions[1:] {
-		wasInUse := slices.ContainsFunc(t.partitions, func(h *history) bool { return h.wasInUse })
+		wasInUse := slices.ContainsFunc(t.partitions, (*history).mayHaveBeenInUse)
 		if wasInUse || stoppedFor(current.first.Partitions[0], mirror.CauseRecreated) {
 			current = t
 		}
 	}
 	return current
+}
+
+// mayHaveBeenInUse includes a partition whose records could not be dated, because its backup has stopped or
+// is damaged. The restore then fails on it, instead of passing off its predecessor as the topic of that time.
+func (h *history) mayHaveBeenInUse() bool {
+	isDamaged := !h.isSurveyed && h.entry.End > h.entry.Start
+	return h.wasInUse || h.evidence == uncut && (h.entry.Stop != nil || isDamaged)
 }
 
 func (l *Timeline) planTopic(t *topicHistory) backupfile.Topic {

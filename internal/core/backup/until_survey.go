@@ -42,7 +42,8 @@ type survey struct {
 	hole    Range // the first offsets without records
 	keptEnd int64 // the offset after the last record from before the time, or 0
 	// wasInUse means that a record dates from between the base and the time.
-	wasInUse bool
+	wasInUse   bool
+	isSurveyed bool // Some chunk was intact.
 }
 
 // stamp dates one record, or a run of them.
@@ -62,6 +63,7 @@ func (l *Timeline) Surveys(pack backupfile.PackID, c backupfile.Chunk) bool {
 func (l *Timeline) Survey(pack backupfile.PackID, c backupfile.Chunk) {
 	s := l.spanOf(pack, c)
 	h := s.of
+	h.isSurveyed = true
 	h.next = max(h.next, s.From, s.start)
 	for v, rest, err := batch.Next(c.Batches); err == nil; v, rest, err = batch.Next(rest) {
 		if v.Transactional() {

@@ -156,6 +156,10 @@ func TestTimeline_ChoiceOfBackups(t *testing.T) {
 	for _, change := range []func(*backupfile.Manifest){unselected, absent, stopped} {
 		based().backup(200, "").edit(change).backup(300, "120 160").expect(t, "90 120 g=1", "")
 	}
+	based().recreate().backup(200, "").edit(stopped).expect(t, "g=0", "down")
+	damaged := based().recreate().backup(200, "120")
+	delete(damaged.chunks, "200")
+	damaged.expect(t, "g=0", "damaged")
 	based().backup(200, "120").edit(stopped).expect(t, "90 120 g=1", "down")
 	based().backup(200, "120 160").edit(stopped).expect(t, "90 120 g=1", "")
 	based().backup(148, "120 152").backup(200, "160").expect(t, "90 120 g=1", "")

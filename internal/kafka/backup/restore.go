@@ -141,6 +141,7 @@ func (r *restoreRun) run(ctx context.Context) error {
 	for _, t := range r.topics {
 		if t.failed && t.state != mirrortag.None {
 			r.repo.noticef("topic %s can be read, but takes no writes until a restore has finished it", t.name)
+			r.suggestEarlierPoint(t)
 		}
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/kalda/kalda/internal/core/backup"
 	"github.com/kalda/kalda/internal/format/backupfile"
@@ -63,6 +64,17 @@ func (r *restoreRun) planUntil(ctx context.Context, c *catalog, last *backupfile
 		r.tag.base = first.ID
 	}
 	return m, r.cutPlan(ctx, m)
+}
+
+// suggestEarlierPoint tells how to get a topic that could not be brought to the time limit.
+func (r *restoreRun) suggestEarlierPoint(t *topicRestore) {
+	if r.timeline == nil {
+		return
+	}
+	if base := r.timeline.Fallback(t.saved.Name); base != nil {
+		r.repo.noticef("to get it as it was at %s, delete topic %s and run this with --backup %s in place of --until",
+			base.Time.Format(time.RFC3339), t.name, base.ID)
+	}
 }
 
 // findPointBefore returns the last of some backups that had ended by the time limit, or nil.

@@ -143,3 +143,19 @@ func TestUntil_TakesNoPurgeForDamage(t *testing.T) {
 		r.equal(r.read("r-t"), "0:a")
 	})
 }
+
+func TestRestore_UntilSaysHowToGetTheEarlierPoint(t *testing.T) {
+	run(t, func(r *rig) {
+		r.createWithARecord("t")
+		base := r.backup()
+		r.write("t", "lost")
+		until := timeBetweenBackups()
+		r.backup()
+		r.store.Set(r.find("lost"), nil)
+		r.restore(backup.RestoreOptions{Prefix: "r-", Until: until}, 1)
+		r.mentions(r.notices, "delete topic r-t and run this with --backup "+string(base.ID))
+		r.deleteTopic("r-t")
+		r.restore(backup.RestoreOptions{Prefix: "r-", Backup: base.ID}, 0)
+		r.equal(r.read("r-t"), "0:in-t")
+	})
+}

@@ -18,12 +18,19 @@ func (x *restored) failf(format string, args ...any) {
 }
 
 func (x *restored) check() {
-	needsFaultyBackup := slices.ContainsFunc(x.later, func(p *point) bool { return !p.verifies })
-	if len(x.problems) > 0 && needsFaultyBackup {
-		x.counts["excused: a restore to a time refuses a later backup that does not verify"]++
+	refused := x.checkRefusals()
+	for name := range refused {
+		x.checkAdvice(name)
+	}
+	if refused[ledger] { // Only the ledger tells which transactions the other topics must have.
+		x.counts["excused: the topics with transactions are not compared, because the ledger is refused"]++
+		for partition := range partitions {
+			if !refused[scratch] {
+				x.checkPartition(scratch, partition, nil)
+			}
+		}
 		return
 	}
-	refused := x.checkRefusals()
 	committed := x.checkTransactions()
 	for _, name := range []string{ledger, table, events, scratch} {
 		if refused[name] {
@@ -33,8 +40,22 @@ func (x *restored) check() {
 			x.checkPartition(name, partition, committed)
 		}
 	}
-	x.checkPosition(committed)
+	if !refused[input] {
+		x.checkPosition(committed)
+	}
 	x.checkSettings()
+}
+
+func (x *restored) needsFaultyBackup() bool {
+	return slices.ContainsFunc(x.later, func(p *point) bool { return !p.verifies })
+}
+
+// checkAdvice demands that a refusal leads to the base, whose own restore has been compared with the model.
+func (x *restored) checkAdvice(name string) {
+	advice := fmt.Sprintf("delete topic %s%s and run this with --backup %s", x.options.Prefix, name, x.base.id)
+	if !strings.Contains(strings.Join(x.notices, "\n"), advice) {
+		x.failf("wrong refusal: it does not say %q", advice)
+	}
 }
 
 // checkRefusals returns the topics that have a problem. The model must know a reason for each.
@@ -44,6 +65,10 @@ func (x *restored) checkRefusals() map[string]bool {
 		isAbout := func(name, cause string) bool {
 			return strings.Contains(problem, name+"-") && strings.Contains(problem, cause)
 		}
+		topics := []string{input, ledger, table, events, scratch}
+		named := slices.IndexFunc(topics, func(name string) bool {
+			return isAbout(name, "stopped") || strings.Contains(problem, "not whole: topic "+name+":")
+		})
 		var name, reason string
 		switch {
 		case isAbout(table, "compaction") && x.mayLackValues():
@@ -52,6 +77,8 @@ func (x *restored) checkRefusals() map[string]bool {
 			name, reason = events, "deletion before the next backup"
 		case isAbout(events, "clock") && x.hasFastClock():
 			name, reason = events, "a fast clock after the base"
+		case named >= 0 && x.needsFaultyBackup():
+			name, reason = topics[named], "a later backup that does not verify"
 		default:
 			x.failf("wrong refusal: %s", problem)
 		}
