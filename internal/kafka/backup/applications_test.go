@@ -100,5 +100,9 @@ func TestApplications_AreNamedIfRightsAreMissing(t *testing.T) {
 		other.store = &other.Store
 		other.backup()
 		other.mentions(other.notices, "cannot see without DescribeConfigs on the cluster", "quotas")
+		other.mentions(other.notices, "the backup lacks any schemas")
+		third := other.another(appstest.ShareProperties...)
+		third.restore(backup.RestoreOptions{}, 0)
+		third.mentions(third.notices, "not restored: any schemas")
 	})
 }

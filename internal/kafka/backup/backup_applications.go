@@ -15,8 +15,12 @@ import (
 
 // readApplications saves the quotas and the groups' settings, and names what a backup cannot hold.
 func (b *backupRun) readApplications(ctx context.Context) {
-	b.manifest.Applications = apps.Read(ctx, b.client, b.base.Applications, false)
-	for _, line := range appstate.Lines(b.manifest.Applications.Notes) {
+	state := apps.Read(ctx, b.client, b.base.Applications, false)
+	if apps.HidesSchemas(ctx, b.client) {
+		state.Notes = append(state.Notes, apps.HiddenSchemas)
+	}
+	b.manifest.Applications = state
+	for _, line := range appstate.Lines(state.Notes) {
 		b.repo.Notice("the backup lacks " + line)
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/core/subjects"
+	"github.com/kalda/kalda/internal/format/appstate"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/schemalog"
 	"github.com/kalda/kalda/internal/kafka/mirror/source"
@@ -28,12 +29,30 @@ type Registry struct {
 	brokers int
 }
 
-// Refresh reads what the topic has gained. A cluster without the topic has an empty registry.
-func (r *Registry) Refresh(ctx context.Context, client *kgo.Client) error {
+// HiddenSchemas is the note for a source that denies its user _schemas.
+var HiddenSchemas = appstate.Note{What: "any schemas, because the source's user lacks Read on _schemas"}
+
+// HidesSchemas reports whether the cluster refuses to say if it has the topic _schemas.
+func HidesSchemas(ctx context.Context, client *kgo.Client) bool {
+	resp, err := describeSchemas(ctx, client)
+	return err == nil && isDenied(kerr.ErrorForCode(resp.Topics[0].ErrorCode))
+}
+
+// describeSchemas returns a response with exactly one topic.
+func describeSchemas(ctx context.Context, client *kgo.Client) (*kmsg.MetadataResponse, error) {
 	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(schemalog.Topic)}}}
 	resp, err := call[*kmsg.MetadataResponse](ctx, client, req)
 	if err != nil || len(resp.Topics) != 1 {
-		return cmp.Or(err, errNoAnswer)
+		return nil, cmp.Or(err, errNoAnswer)
+	}
+	return resp, nil
+}
+
+// Refresh reads what the topic has gained. A cluster without the topic has an empty registry.
+func (r *Registry) Refresh(ctx context.Context, client *kgo.Client) error {
+	resp, err := describeSchemas(ctx, client)
+	if err != nil {
+		return err
 	}
 	topic := resp.Topics[0]
 	switch err := kerr.ErrorForCode(topic.ErrorCode); {
