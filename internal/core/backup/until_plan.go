@@ -84,6 +84,7 @@ func (l *Timeline) planTopic(t *topicHistory) backupfile.Topic {
 	if !slices.ContainsFunc(partitions[original:], mayHaveExisted) {
 		partitions = partitions[:original]
 	}
+	isEmpty := !slices.ContainsFunc(partitions, func(h *history) bool { return h.end() > h.entry.Start })
 	planned := t.first
 	planned.Partitions = nil
 	for _, h := range partitions {
@@ -92,7 +93,7 @@ func (l *Timeline) planTopic(t *topicHistory) backupfile.Topic {
 		if h.evidence > byFastClock { // Whatever stopped a backup came after the time.
 			h.entry.Stop = nil
 		}
-		if loss := l.lossOf(h, topicRetention(&t.first)); loss != "" {
+		if loss := l.lossOf(h, topicRetention(&t.first), isEmpty); loss != "" {
 			if h.inBase {
 				loss += fmt.Sprintf("; --backup %s restores the state before that", l.base.ID)
 			}
@@ -127,6 +128,9 @@ func (h *history) end() int64 {
 	return h.cut
 }
 
+// startsLate reports whether the cluster deleted records before the first backup, which ended after the time.
+func (h *history) startsLate() bool { return !h.inBase && h.entry.Start > 0 }
+
 // lacksValues reports whether compaction has removed added records whose successors the plan may not hold.
 func (h *history) lacksValues() bool {
 	hasHole := h.hole != Range{} && h.hole.From < h.end()
@@ -137,7 +141,9 @@ func (h *history) lacksValues() bool {
 //
 // A hole just before the cut is no such reason. The partition then ends in a state that it once had, no
 // older than the base, and nothing dates the removed records.
-func (l *Timeline) lossOf(h *history, retention mirror.Retention) string {
+func (l *Timeline) lossOf(h *history, retention mirror.Retention, topicIsEmpty bool) string {
+	// A single empty partition is likelier to be idle than purged.
+	mayLackAll := topicIsEmpty || h.keptEnd == 0 && h.evidence != uncut
 	switch {
 	case h.diverged:
 		return "the cluster lost or replaced its last records between two backups, perhaps before --until"
@@ -147,7 +153,7 @@ func (l *Timeline) lossOf(h *history, retention mirror.Retention) string {
 		return fmt.Sprintf("compaction removed %v before a backup had copied them, so keys can lack their values of that time", h.hole)
 	case h.stranded:
 		return fmt.Sprintf("the timestamp at offset %d is after --until, but much older ones follow it, so a producer's clock was wrong", h.cut)
-	case !h.inBase && h.entry.Start > 0 && h.keptEnd == 0 && h.evidence != uncut && !retention.Purged:
+	case h.startsLate() && mayLackAll && !retention.Purged:
 		return "no backup holds its records from before --until"
 	}
 	return ""
@@ -164,6 +170,9 @@ func (l *Timeline) describe(t *topicHistory) (notes []string) {
 	}
 	if slices.ContainsFunc(t.partitions, (*history).lacksValues) {
 		notes = append(notes, fmt.Sprintf("topic %s was compacted between two backups, so it may end earlier than --until", name))
+	}
+	if slices.ContainsFunc(t.partitions, (*history).startsLate) {
+		notes = append(notes, fmt.Sprintf("topic %s starts where backup %s does, and may have had older records at --until", name, t.firstIn))
 	}
 	if t.deleted {
 		notes = append(notes, fmt.Sprintf("topic %s was deleted between two backups, and ends where the first of them does", name))

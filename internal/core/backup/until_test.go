@@ -167,6 +167,9 @@ func TestTimeline_ChoiceOfBackups(t *testing.T) {
 	based().backup(200, "120").backup(300, "130").expect(t, "90 120 g=1", "")
 	newShelf().backup(200, "120 160").expect(t, "120 g=0", "")
 	newShelf().anew(5).backup(200, "160").expect(t, "g=5", "no backup holds")
+	newShelf().anew(5).backup(200, "").expect(t, "g=5", "no backup holds")
+	newShelf().anew(5).backup(200, "120").expect(t, "120 g=5", "")
+	newShelf().anew(5).backup(100, "").backup(200, "").expect(t, "g=5", "")
 }
 
 func TestTimeline_Accidents(t *testing.T) {
