@@ -7,16 +7,22 @@ import (
 	"github.com/kalda/kalda/internal/format/appstate"
 )
 
-func TestPlanSettings_OnlyAdds(t *testing.T) {
+func TestPlanSettings_KeepsTheDestinationsOwnValues(t *testing.T) {
 	quota := func(user *string, value string) appstate.Setting {
 		return appstate.Setting{Entity: appstate.Entity{{Type: "user", Name: user}}, Key: "rate", Value: value}
 	}
 	source := []appstate.Setting{quota(new(""), "1"), quota(nil, "1"), quota(new("b"), "1"), quota(new("c"), "1")}
 	present := []appstate.Setting{quota(new("b"), "1"), quota(new("c"), "2"), quota(new("d"), "2")}
 	for shared, added := range map[bool]int{false: 2, true: 1} {
-		got, notes := PlanSettings(source, present, shared)
+		got, notes := PlanSettings(source, present, nil, shared)
 		if !reflect.DeepEqual(got, source[:added]) || len(notes) != 3-added {
 			t.Errorf("shared=%t: got %v and %v", shared, got, notes)
+		}
+	}
+	for written, replaced := range map[string]int{"2": 1, "3": 0} {
+		got, notes := PlanSettings(source[3:], present, []appstate.Setting{quota(new("c"), written)}, false)
+		if len(got) != replaced || len(notes) != 1-replaced {
+			t.Errorf("written=%s: got %v and %v", written, got, notes)
 		}
 	}
 }

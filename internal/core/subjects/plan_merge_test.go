@@ -55,16 +55,37 @@ func TestPlanMerge_NeverChangesAnID(t *testing.T) {
 			return all
 		}
 		own, other := registryWith(t, c.own), registryWith(t, c.other)
-		isT := func(topic string) bool { return topic == "t" }
-		plan := own.PlanMerge(other, isT)
+		topics := map[string]bool{"t": true}
+		plan := own.PlanMerge(other, topics, false)
 		absent := slices.Concat(plan.Missing, plan.Retired)
 		if got := fmt.Sprint(ids(plan.Added), ids(plan.Clashing), ids(absent)); got != c.want {
 			t.Errorf("%+v: got %s", c, got)
 		}
 		applyMerged(t, own, plan.Records...)
-		if again := own.PlanMerge(other, isT); len(again.Records) > 0 {
+		if again := own.PlanMerge(other, topics, false); len(again.Records) > 0 {
 			t.Errorf("%+v: a second merge writes %s", c, again.Records)
 		}
+	}
+}
+
+func TestPlanMerge_ReturnsATopicsDeletedSchema(t *testing.T) {
+	own, other := registryWith(t, "t-key 0 1 A, u-key 0 2 B"), registryWith(t, "t-key 1 1 A, u-key 1 2 B")
+	plan := own.PlanMerge(other, map[string]bool{"t": true}, true)
+	applyMerged(t, own, plan.Records...)
+	if v := first(own.withID(DefaultContext, 1)); v == nil || !v.Deleted || len(plan.Retired) != 1 {
+		t.Errorf("got %+v, and %d retired ids", v, len(plan.Retired))
+	}
+}
+
+func TestPlanMerge_NamesSettingsThatStayDifferent(t *testing.T) {
+	own, other := registryWith(t, "t-value 1 1 A"), registryWith(t, "t-value 1 1 A, t-key 1 2 B, u-key 1 3 C")
+	for _, subject := range []string{"", "t-value", "t-key", "u-key"} {
+		key := schemalog.Key{Type: schemalog.TypeConfig, Subject: subject}
+		applyMerged(t, other, schemalog.Record{Key: key.Encode(), Value: []byte(`{"compatibilityLevel":"NONE"}`)})
+	}
+	plan := own.PlanMerge(other, map[string]bool{"t": true}, false)
+	if !slices.Equal(plan.OtherConfigs, []string{"", "t-value"}) {
+		t.Errorf("got %q", plan.OtherConfigs)
 	}
 }
 

@@ -17,6 +17,8 @@ const (
 	SectionShareOffsets
 	// SectionOwners has an owner for the id of each of the source's topics. The source's cluster id owns it.
 	SectionOwners
+	// SectionWritten has each appstate.Setting that a switch has written. The source's cluster id owns it.
+	SectionWritten
 )
 
 // Scope names a set of items. Items are the records of KindItem, which release 0.4.0 passes over. They keep

@@ -63,8 +63,8 @@ func (r *restoreRun) runTransfer(ctx context.Context, transfer apps.Transfer) er
 	if err != nil {
 		return fmt.Errorf("restoring the %w", err)
 	}
-	if result.Schemas+result.Settings > 0 {
-		r.repo.noticef("added schemas: %d; added quotas and groups' settings: %d", result.Schemas, result.Settings)
+	if settings := len(result.Settings); result.Schemas+settings > 0 {
+		r.repo.noticef("added schemas: %d; added quotas and groups' settings: %d", result.Schemas, settings)
 	}
 	for _, line := range appstate.Lines(result.Notes) {
 		r.repo.Notice("not restored: " + line)
@@ -137,7 +137,7 @@ func (r *restoreRun) skipRestoredRegistry(ctx context.Context, mirrors []destina
 	if err != nil || !saved.HasSchemas() {
 		return
 	}
-	plan := present.PlanMerge(saved, func(string) bool { return true })
+	plan := present.PlanMerge(saved, nil, true)
 	if len(plan.Added)+len(plan.Clashing)+len(plan.Missing) == 0 {
 		r.repo.Notice("topic _schemas already holds the backup's schemas with their ids; it is left unchanged")
 		r.topics = slices.DeleteFunc(r.topics, isRegistry)

@@ -135,7 +135,7 @@ func (c *copier) writeApplications(ctx context.Context, schemasComplete bool) er
 	a := &c.applications
 	notes := slices.Clone(a.state.Notes)
 	if a.hidden {
-		notes = append(notes, appstate.Note{What: "any schemas, because the source's user lacks Read on _schemas"})
+		notes = append(notes, apps.HiddenSchemas)
 	}
 	schemas := items{}
 	for _, r := range a.registry.Export() {

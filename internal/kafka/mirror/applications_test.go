@@ -70,6 +70,27 @@ func TestApplications_MoveOneAtATime(t *testing.T) {
 	})
 }
 
+func TestApplications_FollowTheSourceAfterARehearsal(t *testing.T) {
+	withApplications(t, func(p *pair, from, to appstest.Site) {
+		from.Register("t-value", 1)
+		from.SetQuota(new("ann"), 1)
+		from.SetQuota(new("bob"), 1)
+		p.succeeds(once)
+		p.succeeds(mirror.Failover)
+		p.to.deleteTopic("t")
+		from.Register("u-value", 2)
+		from.SetQuota(new("ann"), 2)
+		from.SetQuota(new("bob"), 2)
+		to.SetQuota(new("bob"), 3)
+		time.Sleep(time.Second)
+		p.succeeds(once)
+		p.succeeds(mirror.Failover)
+		time.Sleep(time.Second)
+		expect(p, "schemas", to.Schemas(), "1:t-value 2:u-value")
+		expect(p, "settings", to.Settings(), `user "ann"=2, user "bob"=3`)
+	})
+}
+
 func TestApplications_ATrialLeavesTheRegistryFree(t *testing.T) {
 	withApplications(t, func(p *pair, from, to appstest.Site) {
 		from.Register("t-value", 1)

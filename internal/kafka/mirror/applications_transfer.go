@@ -35,6 +35,8 @@ func (s *session) savedState(owner string) appstate.State {
 func (s *session) savedTransfer(from saved, topics []*topic) apps.Transfer {
 	transfer := apps.Transfer{
 		Client: s.to, State: s.savedState(from.owner), Groups: s.Groups, Topics: map[string]bool{},
+		Written:        decodeItems[appstate.Setting](s.journal.itemsOf(from.cluster, mirrorlog.SectionWritten)),
+		FilledRegistry: s.journal.item(from.cluster, mirrorlog.SectionRegistry, schemalog.Topic),
 	}
 	for _, t := range topics {
 		transfer.Topics[t.Name] = t.Setting.Source.Cluster == from.cluster
@@ -147,18 +149,24 @@ func (s *session) noteUnsaved(topics []*topic) {
 	}
 }
 
+// runTransfer records what it has written, so that a later switch can bring that up to date.
 func (s *session) runTransfer(ctx context.Context, cluster string, transfer apps.Transfer) error {
 	var result apps.Result
-	var filled items
+	filled := s.journal.itemsOf(cluster, mirrorlog.SectionRegistry)
+	written := encodeItems(transfer.Written, appstate.Setting.Name)
 	err := s.retry(ctx, transferApplications, func() (err error) {
 		result, err = transfer.Run(ctx)
 		if result.FilledRegistry != (mirror.TopicID{}) {
 			filled = items{schemalog.Topic: result.FilledRegistry.String()}
 		}
-		if err != nil || filled == nil {
+		maps.Copy(written, encodeItems(result.Settings, appstate.Setting.Name))
+		if err != nil {
 			return err
 		}
-		records := s.journal.itemChanges(cluster, mirrorlog.SectionRegistry, filled)
+		records := slices.Concat(
+			s.journal.itemChanges(cluster, mirrorlog.SectionRegistry, filled),
+			s.journal.itemChanges(cluster, mirrorlog.SectionWritten, written),
+		)
 		return s.journal.write(ctx, mirrorlog.CheckpointPartition, records)
 	})
 	s.announceTransfer(result)
@@ -166,8 +174,8 @@ func (s *session) runTransfer(ctx context.Context, cluster string, transfer apps
 }
 
 func (s *session) announceTransfer(r apps.Result) {
-	if r.Schemas+r.Settings > 0 {
-		s.noticef("Added schemas: %d. Added quotas and groups' settings: %d.", r.Schemas, r.Settings)
+	if r.Schemas+len(r.Settings) > 0 {
+		s.noticef("Added schemas: %d. Added quotas and groups' settings: %d.", r.Schemas, len(r.Settings))
 	}
 	for _, line := range appstate.Lines(r.Notes) {
 		s.noticef("Not copied: %s.", line)

@@ -101,3 +101,10 @@ func abbreviate(names []string) string {
 	}
 	return fmt.Sprintf("%s and %d more", strings.Join(printable.Names(names[:shown]), ", "), len(names)-shown)
 }
+
+// abbreviateWithCause puts the cause after the first name, outside any quotes.
+func abbreviateWithCause(names []string, cause string) string {
+	first := printable.Name(names[0])
+	others := strings.TrimPrefix(abbreviate(names), first)
+	return fmt.Sprintf("%s (%s)%s", first, printable.Line(cause), others)
+}

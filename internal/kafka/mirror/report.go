@@ -100,8 +100,7 @@ func (r Report) Err() error {
 	if len(names) == 0 {
 		return nil
 	}
-	names[0] += " (" + cause + ")"
-	return fmt.Errorf("%w: %s", ErrStopped, abbreviate(names))
+	return fmt.Errorf("%w: %s", ErrStopped, abbreviateWithCause(names, cause))
 }
 
 // Verdict returns an error that names whatever is selected and not being copied, or else nil.
@@ -120,8 +119,7 @@ func (r Report) Verdict() error {
 	if len(names) == 0 {
 		return nil
 	}
-	names[0] += " (" + cause + ")"
-	return fmt.Errorf("not copied: %s", abbreviate(names))
+	return fmt.Errorf("not copied: %s", abbreviateWithCause(names, cause))
 }
 
 // judged sets NotCopied by the rules of the doctor. started is that of the mirror behind the heartbeat.

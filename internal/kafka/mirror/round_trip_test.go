@@ -181,3 +181,12 @@ func TestRoundTrip_TwiceWithSchemasGroupsAndLogins(t *testing.T) {
 		}
 	})
 }
+
+func TestReport_DoesNotQuoteTheCause(t *testing.T) {
+	r := mirror.Report{Topics: []mirror.TopicReport{
+		{Name: "t", State: mirror.StateRefused, Refusal: "it is in use"}, {Name: "u", State: mirror.StateRefused},
+	}}
+	if got := r.Verdict().Error(); got != "stopped: t (it is in use), u" {
+		t.Errorf("got %s", got)
+	}
+}

@@ -26,6 +26,10 @@ type Transfer struct {
 	Groups func(name string) bool
 	// IsCopy reports whether a topic of the destination has come from the same source.
 	IsCopy func(mirror.Topic) bool
+	// Written are the settings that earlier switches from this source have written, such as a rehearsal.
+	Written []appstate.Setting
+	// FilledRegistry is the id of the destination's _schemas, if such a switch has filled it.
+	FilledRegistry string
 	// DryRun changes nothing, and so does not learn which changes the destination would refuse.
 	DryRun bool
 }
@@ -34,8 +38,9 @@ type Transfer struct {
 type Result struct {
 	// Notes name what the destination still lacks.
 	Notes []appstate.Note
-	// Settings and Schemas count what was added.
-	Settings, Schemas int
+	// Settings are those that were written, and Schemas counts those that were added.
+	Settings []appstate.Setting
+	Schemas  int
 	// Misread are the topics with a schema whose id names another schema on the destination, or later may.
 	Misread map[string]bool
 	// FilledRegistry is the id of the destination's _schemas, if it was empty and has got the whole registry.
@@ -85,9 +90,9 @@ func (t Transfer) addSettings(ctx context.Context, kind settingKind, r *Result) 
 		if err != nil {
 			return err
 		}
-		additions, notes := mirror.PlanSettings(wanted, present, shared)
+		changes, notes := mirror.PlanSettings(wanted, present, t.Written, shared)
 		r.Notes = append(r.Notes, notes...)
-		for _, settings := range byEntity(additions) {
+		for _, settings := range byEntity(changes) {
 			if err := t.write(ctx, kind, settings, r); err != nil {
 				return err
 			}
@@ -112,7 +117,7 @@ func (t Transfer) write(ctx context.Context, kind settingKind, settings []appsta
 	}
 	switch err := kind.write(ctx, t.Client, settings); {
 	case err == nil:
-		r.Settings += len(settings)
+		r.Settings = append(r.Settings, settings...)
 	case !isRefusal(err):
 		return err
 	case len(settings) == 1:

@@ -1,6 +1,7 @@
 package apps
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -11,19 +12,24 @@ import (
 	"github.com/kalda/kalda/internal/kafka/mirror/destination"
 )
 
-// addSchemas gives an empty registry all schemas, so that it hands out no id of a topic that moves later. A
-// registry that is in use gets only those that the topics may need.
+// addSchemas gives an empty registry all schemas, so that it hands out no id of a topic that moves later.
+// Later switches keep that registry complete. Any other gets only those that the topics may need.
 func (t Transfer) addSchemas(ctx context.Context, r *Result) error {
 	var present Registry
 	err := present.Refresh(ctx, t.Client)
 	isEmpty := err == nil && present.End == 0
-	plan := present.PlanMerge(t.Schemas, func(topic string) bool { return isEmpty || t.Topics[topic] })
+	takesAll := isEmpty || present.ID.String() == t.FilledRegistry
+	plan := present.PlanMerge(t.Schemas, t.Topics, takesAll)
 	if isEmpty {
 		plan = subjects.Merge{Records: t.Schemas.Export(), Added: plan.Added}
 	}
 	r.noteSchemas("schemas whose ids name other schemas on the destination", plan.Clashing)
 	r.noteSchemas("schemas whose subjects have another history on the destination", plan.Missing)
 	r.noteSchemas("schemas whose ids were deleted on the destination", plan.Retired)
+	for _, subject := range plan.OtherConfigs {
+		const what = "the registry's settings for these subjects, which differ on the destination"
+		r.Notes = append(r.Notes, appstate.Note{What: what, Name: printable.Name(cmp.Or(subject, "*"))})
+	}
 	r.Misread = map[string]bool{}
 	for _, v := range slices.Concat(plan.Clashing, plan.Missing) {
 		if topic := subjects.TopicOf(v.Subject); t.Topics[topic] {
