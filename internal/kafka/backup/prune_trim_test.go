@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/format/backupfile"
+	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/kafka/backup"
+	"github.com/kalda/kalda/internal/kafka/mirror/destination"
 )
 
 // deleteAfterABackup deletes two topics and the record of a third. It returns the last backup with them.
@@ -128,4 +130,20 @@ func TestPrune_KeepsWhatTheClusterLostBeforeAFullBackup(t *testing.T) {
 			r.equal(r.read("r-t"), "0:in-t 1:lost")
 		})
 	}
+}
+
+func TestRestore_FailsIfAPruneHasTrimmedItsUnfinishedTopic(t *testing.T) {
+	run(t, func(r *rig) {
+		last := r.deleteAfterABackup()
+		r.must(destination.New(r.Client()).Ensure(r.t.Context(), []destination.Topic{{
+			Name: "r-erased", Partitions: 1, ReplicationFactor: 1,
+			Source: mirrortag.Source{Restore: true, Cluster: string(last), Topic: "erased"},
+		}})[0].Err)
+		r.prune()
+		for _, id := range []backupfile.ID{last, ""} {
+			r.restore(backup.RestoreOptions{Backup: id, Prefix: "r-"}, 1)
+			r.mentions(r.problems, "r-erased", "prune")
+			r.equal(r.read("r-first"), "0:in-first")
+		}
+	})
 }

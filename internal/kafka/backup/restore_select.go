@@ -40,14 +40,29 @@ func parseRestoreTag(text string) restoreTag {
 	return restoreTag{backup: backupfile.ID(last), until: until, base: backupfile.ID(base)}
 }
 
+// isUnfinished reports whether some restore has begun a selected topic under the name that this one gives it.
+func (r *restoreRun) isUnfinished(m destination.Mirror) bool {
+	source := m.Setting.Source
+	return source.Restore && r.selects(source.Topic) && r.newName(source.Topic) == m.Name
+}
+
+// reportPrunedTopics fails a resumed restore whose backup has since lost a topic that it had begun.
+func (r *restoreRun) reportPrunedTopics(mirrors []destination.Mirror) {
+	for _, m := range mirrors {
+		source := m.Setting.Source
+		isOurs := r.isUnfinished(m) && parseRestoreTag(source.Cluster).backup == r.tag.backup
+		if isOurs && r.manifest.Topic(source.Topic) == nil {
+			r.repo.problemf("topic %s cannot be finished, because a prune has removed it from the backup. Delete it, and restore it from a later one", m.Name)
+		}
+	}
+}
+
 // findInterrupted returns the tag of an unfinished restore with the same options, or the zero tag.
 func (r *restoreRun) findInterrupted(c *catalog, mirrors []destination.Mirror) restoreTag {
 	for _, m := range mirrors {
-		source := m.Setting.Source
-		tag := parseRestoreTag(source.Cluster)
-		sameTopic := source.Restore && r.selects(source.Topic) && r.newName(source.Topic) == m.Name
+		tag := parseRestoreTag(m.Setting.Source.Cluster)
 		samePoint := tag.until == r.tag.until && cmp.Or(r.tag.backup, tag.backup) == tag.backup
-		if sameTopic && samePoint && slices.Contains(c.ids, tag.backup) {
+		if r.isUnfinished(m) && samePoint && slices.Contains(c.ids, tag.backup) {
 			r.repo.noticef("resuming the restore of backup %s, which has not finished topic %s", tag.backup, m.Name)
 			return tag
 		}
@@ -88,6 +103,7 @@ func (r *restoreRun) selectTopics(ctx context.Context, mirrors []destination.Mir
 		return err
 	}
 	r.tag.backup = r.manifest.ID
+	r.reportPrunedTopics(mirrors)
 	oldNames := map[string]string{}
 	for i := range r.manifest.Topics {
 		saved := &r.manifest.Topics[i]
