@@ -169,7 +169,7 @@ func (l *Timeline) describe(t *topicHistory) (notes []string) {
 		notes = append(notes, fmt.Sprintf("--until leaves out the last %d offsets of topic %s", leftOut, name))
 	}
 	if slices.ContainsFunc(t.partitions, (*history).lacksValues) {
-		notes = append(notes, fmt.Sprintf("topic %s was compacted between two backups, so it may end earlier than --until", name))
+		notes = append(notes, fmt.Sprintf("topic %s was compacted between two backups, so it may end earlier than --until, and keys may have older values than at that time", name))
 	}
 	if slices.ContainsFunc(t.partitions, (*history).startsLate) {
 		notes = append(notes, fmt.Sprintf("topic %s starts where backup %s does, and may have had older records at --until", name, t.firstIn))
