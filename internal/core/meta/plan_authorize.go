@@ -3,7 +3,6 @@ package meta
 import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/mirrorlog"
 )
 
 // Permissions tells what a client may do. The planner consults it between its other checks, in Apache's
@@ -48,7 +47,7 @@ func (p *Planner) mayCreate(topic string) bool {
 // belongs to its id.
 func (p *Planner) authorizeDeletion(t *Topic, r *TopicResult) bool {
 	byID, name := r.Name == "", r.Name
-	isReserved := t != nil && t.Name == mirrorlog.Topic && !p.mayChangeMirrors()
+	isReserved := t != nil && isMirrorLog(t.Name) && !p.mayChangeMirrors()
 	if p.allowedOnCluster(acl.Delete) && !isReserved || byID && t == nil {
 		return true
 	}

@@ -23,10 +23,14 @@ var mirrorStateDenial = Failure{
 
 func (p *Planner) mayChangeMirrors() bool { return p.allowedOnCluster(acl.ClusterAction) }
 
-// holdsMirrorState reports whether a new topic is a mirror, or takes the name of the mirrors' own topic.
+// holdsMirrorState reports whether a new topic is a mirror, or takes a name of the mirrors' own topics.
 func (t *NewTopic) holdsMirrorState() bool {
 	isMarked := slices.ContainsFunc(t.Configs, func(c ConfigEntry) bool { return c.Name == mirrortag.Key })
-	return isMarked || collisionKey(t.Name) == collisionKey(mirrorlog.Topic)
+	return isMarked || isMirrorLog(collisionKey(t.Name))
+}
+
+func isMirrorLog(topic string) bool {
+	return topic == mirrorlog.Topic || topic == mirrorlog.PrivateTopic
 }
 
 // checkMirrorChange allows only these changes of an existing topic's mirror setting, all with one source:

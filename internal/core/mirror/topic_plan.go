@@ -32,7 +32,7 @@ const absencesUntilDeleted = 3
 func BelongsToCluster(topic string) bool {
 	switch topic {
 	case "__consumer_offsets", "__transaction_state", "__share_group_state", "__remote_log_metadata",
-		"__cluster_metadata", mirrorlog.Topic:
+		"__cluster_metadata", mirrorlog.Topic, mirrorlog.PrivateTopic:
 		return true
 	}
 	return false

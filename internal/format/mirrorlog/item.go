@@ -5,7 +5,8 @@ import "github.com/twmb/franz-go/pkg/kbin"
 // Section says what the items of a Scope hold.
 type Section int32
 
-// The sections. SectionOwners gives the owner of the first three.
+// The sections. SectionOwners gives the owner of the first three. Those and SectionWritten are in
+// PrivateTopic.
 const (
 	SectionSettings Section = iota // an appstate.Setting, as JSON
 	SectionNotes                   // an appstate.Note, as JSON

@@ -11,6 +11,10 @@ import "time"
 // Topic is the name of the topic, which is on the destination.
 const Topic = "__kalda_mirror"
 
+// PrivateTopic has the layout of Topic, and holds the items that the source shows only to some users. Access
+// to it depends on ClusterAction alone. It exists once there is such an item.
+const PrivateTopic = "__kalda_mirror_private"
+
 // The partitions of Topic.
 const (
 	// StatusPartition holds a Status for each topic, whose key is the topic's name or an OmissionKey.

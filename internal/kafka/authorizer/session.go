@@ -150,6 +150,9 @@ func (s Session) ClusterOperations() int32 {
 const maxLoggedName = 256
 
 func (s Session) decide(op acl.Operation, resource acl.ResourceType, name string) bool {
+	if resource == acl.Topic && name == mirrorlog.PrivateTopic { // A right on all topics must not reveal it.
+		return s.decide(acl.ClusterAction, acl.Cluster, acl.ClusterName)
+	}
 	if s.onBehalfOf != nil && !s.user().decide(op, resource, name) {
 		return false
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/kalda/kalda/internal/core/backup"
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/backupfile"
-	"github.com/kalda/kalda/internal/format/mirrorlog"
 	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/schemalog"
 	"github.com/kalda/kalda/internal/kafka/mirror/source"
@@ -23,8 +22,7 @@ import (
 
 // isUserTopic is false for _schemas, and for the topics that mean nothing in another cluster.
 func isUserTopic(t mirror.Topic) bool {
-	return !t.Internal && t.Name != schemalog.Topic && t.Name != mirrorlog.Topic &&
-		t.Name != "__remote_log_metadata"
+	return !t.Internal && t.Name != schemalog.Topic && !mirror.BelongsToCluster(t.Name)
 }
 
 // omit tells the operator what the backup lacks, now and at a restore.

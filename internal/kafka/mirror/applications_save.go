@@ -17,9 +17,9 @@ import (
 	"github.com/kalda/kalda/internal/kafka/mirror/apps"
 )
 
-// A mirror saves the source's quotas, groups' settings and schemas in the journal, where a failover finds
-// them. It saves all that it sees, so that mirrors of different topics agree. applications_transfer.go uses
-// them.
+// A mirror saves the source's quotas, groups' settings and schemas in the private journal, where a failover
+// finds them. It saves all that it sees, so that mirrors of different topics agree. applications_transfer.go
+// uses them.
 
 const (
 	saveApplications task = "save the source's schemas and quotas"
@@ -59,7 +59,7 @@ func (c *copier) saveApplications(ctx context.Context) error {
 	if !isDue && !a.unsaved {
 		return schemasErr
 	}
-	if err := c.journal.refresh(ctx); err != nil {
+	if err := c.private.load(ctx); err != nil {
 		return err
 	}
 	state := a.state
@@ -158,10 +158,10 @@ func (c *copier) writeApplications(ctx context.Context, schemasComplete bool) er
 	var records []batch.Record
 	for _, owner := range a.owners {
 		for section, wanted := range sections {
-			records = append(records, c.journal.itemChanges(owner, section, wanted)...)
+			records = append(records, c.private.itemChanges(owner, section, wanted)...)
 		}
 	}
-	err := c.journal.write(ctx, mirrorlog.CheckpointPartition, records)
+	err := c.private.save(ctx, records)
 	a.unsaved = err != nil || !schemasComplete
 	return err
 }

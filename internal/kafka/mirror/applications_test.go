@@ -1,6 +1,7 @@
 package mirror_test
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kalda/kalda/internal/format/mirrorlog"
 	"github.com/kalda/kalda/internal/kafka/mirror"
 	"github.com/kalda/kalda/internal/testing/appstest"
 )
@@ -228,5 +230,51 @@ func TestApplications_TokensAndPrincipalsAreNamed(t *testing.T) {
 		expect(p, "left behind", strings.Join(p.succeeds(mirror.Status).LeftBehind, "\n"),
 			"the ACLs of these principals: User:reader (3), User:writer (3)\n"+
 				"these delegation tokens: "+token.TokenID+" of admin")
+	})
+}
+
+func TestApplications_ASharePartitionWithoutAStartIsNamed(t *testing.T) {
+	withApplications(t, func(p *pair, from, to appstest.Site) {
+		from.SetShareOffset("workers", -1)
+		p.succeeds(once)
+		to.SetShareOffset("workers", -1)
+		p.succeeds(mirror.Promote)
+		p.awaitNotice("show no position: workers in t-0")
+	})
+}
+
+// readAllTopics returns the keys and values that a user can read.
+func (s securedSite) readAllTopics(user string) string {
+	client, err := kgo.NewClient(append(s.as(user), kgo.ConsumeRegex(), kgo.ConsumeTopics(".*"))...)
+	s.check(nil, err)
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(s.t.Context(), 10*time.Second)
+	defer cancel()
+	var all strings.Builder
+	for ctx.Err() == nil {
+		client.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
+			all.Write(r.Key)
+			all.Write(r.Value)
+		})
+	}
+	return all.String()
+}
+
+func TestApplications_AreSavedWhereOnlyClusterActionReads(t *testing.T) {
+	withApplications(t, func(p *pair, from, _ appstest.Site) {
+		to := newSecuredSite(p.T, otherID)
+		from.Register("secret-value", 1)
+		from.SetQuota(new("secret-client"), 1)
+		from.AddUser("secret-user")
+		p.config.Destination = to.as("writer")
+		p.succeeds(once)
+		open, all := to.readAllTopics("reader"), to.readAllTopics("writer")
+		for _, name := range []string{"secret-value", "secret-client", "secret-user"} {
+			expect(p, name+" is saved", strings.Contains(all, name), true)
+			expect(p, name+" is open", strings.Contains(open, name), false)
+		}
+		p.config.Destination = to.as("reader")
+		expect(p, "left behind", len(p.succeeds(mirror.Status).LeftBehind), 0)
+		p.awaitNotice(mirrorlog.PrivateTopic)
 	})
 }

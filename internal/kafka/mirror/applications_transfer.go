@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -26,8 +27,8 @@ const (
 
 func (s *session) savedState(owner string) appstate.State {
 	return appstate.State{
-		Settings: decodeItems[appstate.Setting](s.journal.itemsOf(owner, mirrorlog.SectionSettings)),
-		Notes:    decodeItems[appstate.Note](s.journal.itemsOf(owner, mirrorlog.SectionNotes)),
+		Settings: decodeItems[appstate.Setting](s.private.itemsOf(owner, mirrorlog.SectionSettings)),
+		Notes:    decodeItems[appstate.Note](s.private.itemsOf(owner, mirrorlog.SectionNotes)),
 	}
 }
 
@@ -35,7 +36,7 @@ func (s *session) savedState(owner string) appstate.State {
 func (s *session) savedTransfer(from saved, topics []*topic) apps.Transfer {
 	transfer := apps.Transfer{
 		Client: s.to, State: s.savedState(from.owner), Groups: s.Groups, Topics: map[string]bool{},
-		Written:        decodeItems[appstate.Setting](s.journal.itemsOf(from.cluster, mirrorlog.SectionWritten)),
+		Written:        decodeItems[appstate.Setting](s.private.itemsOf(from.cluster, mirrorlog.SectionWritten)),
 		FilledRegistry: s.journal.item(from.cluster, mirrorlog.SectionRegistry, schemalog.Topic),
 	}
 	for _, t := range topics {
@@ -50,7 +51,7 @@ func (s *session) savedTransfer(from saved, topics []*topic) apps.Transfer {
 	}
 	if !s.NoSchemas && !transfer.Topics[schemalog.Topic] {
 		transfer.Schemas = new(subjects.State)
-		for key, value := range s.journal.itemsOf(from.owner, mirrorlog.SectionSchemas) {
+		for key, value := range s.private.itemsOf(from.owner, mirrorlog.SectionSchemas) {
 			_ = transfer.Schemas.Apply(schemalog.Record{Key: []byte(key), Value: []byte(value)}) // It was exported.
 		}
 	}
@@ -65,6 +66,9 @@ func (s *session) previewTransfer(ctx context.Context, topics []*topic,
 	defer cancel()
 	var notes []appstate.Note
 	misread = map[string]bool{}
+	if err := s.private.load(ctx); err != nil {
+		return appstate.Lines([]appstate.Note{uncheckedNote(err)}), misread
+	}
 	for _, from := range s.savedFor(topics) {
 		transfer := s.savedTransfer(from, topics)
 		transfer.DryRun = true
@@ -72,10 +76,14 @@ func (s *session) previewTransfer(ctx context.Context, topics []*topic,
 		notes = append(notes, result.Notes...)
 		maps.Copy(misread, result.Misread)
 		if err != nil {
-			notes = append(notes, appstate.Note{What: "what could not be checked", Name: err.Error()})
+			notes = append(notes, uncheckedNote(err))
 		}
 	}
 	return appstate.Lines(notes), misread
+}
+
+func uncheckedNote(err error) appstate.Note {
+	return appstate.Note{What: "what could not be checked", Name: err.Error()}
 }
 
 // misreadError returns nil if there are no such topics.
@@ -98,7 +106,7 @@ func (c *copier) transferForPromotion(ctx context.Context, topics []*topic) erro
 		if err := c.followApplications(ctx); err != nil {
 			return err
 		}
-		if err := c.journal.refresh(ctx); err != nil {
+		if err := cmp.Or(c.journal.refresh(ctx), c.private.load(ctx)); err != nil {
 			return err
 		}
 		all := c.savedFor(topics)
@@ -106,6 +114,9 @@ func (c *copier) transferForPromotion(ctx context.Context, topics []*topic) erro
 			return errNothingMirrored
 		}
 		transfer = c.savedTransfer(all[0], topics) // The others have just got the same items.
+		if a := &c.applications; !a.readAt.IsZero() {
+			transfer.State.Settings = a.state.Settings // The journal may be denied.
+		}
 		if registry := &c.applications.registry; transfer.Schemas != nil && registry.End > 0 {
 			transfer.Schemas = &registry.State // The journal lacks very large schemas.
 		}
@@ -135,7 +146,11 @@ func (s *session) transferForFailover(ctx context.Context, topics []*topic) erro
 	})
 	s.noteUnsaved(topics)
 	for _, from := range s.savedFor(topics) {
-		if err := s.runTransfer(ctx, from.cluster, s.savedTransfer(from, topics)); err != nil {
+		err := s.retry(ctx, transferApplications, func() error { return s.private.load(ctx) })
+		if err == nil {
+			err = s.runTransfer(ctx, from.cluster, s.savedTransfer(from, topics))
+		}
+		if err != nil {
 			return fmt.Errorf("%w. The topics take writes, but run the command again before you register a schema", err)
 		}
 	}
@@ -163,11 +178,11 @@ func (s *session) runTransfer(ctx context.Context, cluster string, transfer apps
 		if err != nil {
 			return err
 		}
-		records := slices.Concat(
-			s.journal.itemChanges(cluster, mirrorlog.SectionRegistry, filled),
-			s.journal.itemChanges(cluster, mirrorlog.SectionWritten, written),
-		)
-		return s.journal.write(ctx, mirrorlog.CheckpointPartition, records)
+		records := s.journal.itemChanges(cluster, mirrorlog.SectionRegistry, filled)
+		if err := s.journal.write(ctx, mirrorlog.CheckpointPartition, records); err != nil {
+			return err
+		}
+		return s.private.save(ctx, s.private.itemChanges(cluster, mirrorlog.SectionWritten, written))
 	})
 	s.announceTransfer(result)
 	return err

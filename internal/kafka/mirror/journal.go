@@ -14,13 +14,14 @@ import (
 	"github.com/kalda/kalda/internal/kafka/mirror/destination"
 )
 
-var errBadJournal = errors.New("the topic " + mirrorlog.Topic + " is unusable")
+var errBadJournal = errors.New("unusable")
 
 // journal is the content of mirrorlog.Topic, as far as it has been read: a few values for each partition that
 // is mirrored, and one for each of its groups. Its lookups pass over the records of an earlier topic of the
 // same name.
 type journal struct {
 	client *kgo.Client
+	topic  string
 
 	reading chan struct{} // held by refresh; guards the next two fields
 	topicID [16]byte
@@ -36,9 +37,10 @@ type journal struct {
 	items       map[mirrorlog.Scope]items
 }
 
-func newJournal(client *kgo.Client) *journal {
+func newJournal(client *kgo.Client, topic string) *journal {
 	return &journal{
 		client:      client,
+		topic:       topic,
 		reading:     make(chan struct{}, 1),
 		statuses:    map[string]mirrorlog.Status{},
 		omitted:     map[mirrorlog.OmissionKey]mirrorlog.Status{},
@@ -78,7 +80,7 @@ func (j *journal) apply(partition int32, r *batch.Record) error {
 		err = store(j.positions, groupPartition{key.Group, p}, r.Value, mirrorlog.DecodePosition)
 	}
 	if errors.Is(err, mirrorlog.ErrVersion) {
-		return fmt.Errorf("%w: a later release of Kalda has written its record for %s", errBadJournal, p)
+		return fmt.Errorf("the topic %s is %w: a later release of Kalda has written its record for %s", j.topic, errBadJournal, p)
 	}
 	return nil
 }

@@ -35,8 +35,8 @@ type journalLayout struct {
 	leaders [mirrorlog.Partitions]*kgo.Broker
 }
 
-// journalError names the topic, because the operator has not chosen it.
-func journalError(code int16, message *string) error {
+// errorFor names the topic, because the operator has not chosen it.
+func (j *journal) errorFor(code int16, message *string) error {
 	err := kerr.ErrorForCode(code)
 	if err == nil {
 		return nil
@@ -44,24 +44,24 @@ func journalError(code int16, message *string) error {
 	if text := nullable.ValueOr(message, ""); text != "" {
 		err = fmt.Errorf("%w %s", err, text)
 	}
-	return fmt.Errorf("the topic %s: %w", mirrorlog.Topic, err)
+	return fmt.Errorf("the topic %s: %w", j.topic, err)
 }
 
 func (j *journal) locate(ctx context.Context) (journalLayout, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(mirrorlog.Topic)}}}
+	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(j.topic)}}}
 	resp, err := req.RequestWith(ctx, j.client)
 	if err != nil || len(resp.Topics) != 1 {
 		return journalLayout{}, cmp.Or(err, errOddResponse)
 	}
 	t := resp.Topics[0]
 	layout := journalLayout{id: t.TopicID}
-	if err := journalError(t.ErrorCode, nil); err != nil {
+	if err := j.errorFor(t.ErrorCode, nil); err != nil {
 		return layout, err
 	}
 	if len(t.Partitions) < mirrorlog.Partitions {
-		return layout, fmt.Errorf("%w: no mirror has created it, so delete it", errBadJournal)
+		return layout, fmt.Errorf("the topic %s is %w: no mirror has created it, so delete it", j.topic, errBadJournal)
 	}
 	for _, p := range t.Partitions {
 		if p.Partition >= 0 && p.Partition < mirrorlog.Partitions && p.Leader >= 0 {
@@ -69,7 +69,7 @@ func (j *journal) locate(ctx context.Context) (journalLayout, error) {
 		}
 	}
 	if slices.Contains(layout.leaders[:], nil) {
-		return layout, journalError(kerr.LeaderNotAvailable.Code, nil)
+		return layout, j.errorFor(kerr.LeaderNotAvailable.Code, nil)
 	}
 	return layout, nil
 }
@@ -88,7 +88,7 @@ func (j *journal) create(ctx context.Context) error {
 		return err
 	}
 	t := kmsg.CreateTopicsRequestTopic{
-		Topic: mirrorlog.Topic, NumPartitions: mirrorlog.Partitions,
+		Topic: j.topic, NumPartitions: mirrorlog.Partitions,
 		ReplicationFactor: int16(min(len(cluster.Brokers), journalReplicas)),
 	}
 	// Small segments keep the part that is not yet compacted small, which every start reads.
@@ -107,7 +107,7 @@ func (j *journal) create(ctx context.Context) error {
 		return cmp.Or(err, errOddResponse)
 	}
 	if answer := resp.Topics[0]; answer.ErrorCode != kerr.TopicAlreadyExists.Code {
-		return journalError(answer.ErrorCode, answer.ErrorMessage)
+		return j.errorFor(answer.ErrorCode, answer.ErrorMessage)
 	}
 	return nil
 }
@@ -128,8 +128,8 @@ func (j *journal) refresh(ctx context.Context) error {
 		return err
 	}
 	partitions := []mirror.Partition{
-		{Topic: mirrorlog.Topic, Index: mirrorlog.StatusPartition},
-		{Topic: mirrorlog.Topic, Index: mirrorlog.CheckpointPartition},
+		{Topic: j.topic, Index: mirrorlog.StatusPartition},
+		{Topic: j.topic, Index: mirrorlog.CheckpointPartition},
 	}
 	ends, err := source.Offsets(ctx, j.client, partitions)
 	if err != nil {
@@ -161,7 +161,7 @@ func (j *journal) readMore(ctx context.Context, layout journalLayout, partition 
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, j.next[partition], journalFetchBytes
 	req := kmsg.NewPtrFetchRequest()
 	req.Topics = []kmsg.FetchRequestTopic{
-		{Topic: mirrorlog.Topic, TopicID: layout.id, Partitions: []kmsg.FetchRequestTopicPartition{p}},
+		{Topic: j.topic, TopicID: layout.id, Partitions: []kmsg.FetchRequestTopicPartition{p}},
 	}
 	resp, err := req.RequestWith(ctx, layout.leaders[partition])
 	if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
@@ -180,7 +180,7 @@ func (j *journal) readMore(ctx context.Context, layout journalLayout, partition 
 		j.next[partition], batches = int64(v.LastOffset())+1, rest
 	}
 	if j.next[partition] <= p.FetchOffset {
-		return cmp.Or(journalError(answer.ErrorCode, nil), damage, errOddResponse)
+		return cmp.Or(j.errorFor(answer.ErrorCode, nil), damage, errOddResponse)
 	}
 	return nil
 }
@@ -216,13 +216,14 @@ func (j *journal) write(ctx context.Context, partition int32, records []batch.Re
 			records[count].OffsetDelta = int32(count)
 			size += batch.MaxRecordsSize(records[count : count+1])
 		}
-		err = layout.produce(ctx, partition, records[:count])
+		err = j.produce(ctx, layout, partition, records[:count])
 		records = records[count:]
 	}
 	return err
 }
 
-func (l journalLayout) produce(ctx context.Context, partition int32, records []batch.Record) error {
+func (j *journal) produce(ctx context.Context, l journalLayout, partition int32, records []batch.Record,
+) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	built, err := batch.Build(nil, batch.MetaWithoutProducer(0, -1, time.Now().UnixMilli()), records)
@@ -230,7 +231,7 @@ func (l journalLayout) produce(ctx context.Context, partition int32, records []b
 		return err
 	}
 	req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: brokerTimeoutMs, Topics: []kmsg.ProduceRequestTopic{{
-		Topic: mirrorlog.Topic, TopicID: l.id,
+		Topic: j.topic, TopicID: l.id,
 		Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: built}},
 	}}}
 	resp, err := req.RequestWith(ctx, l.leaders[partition])
@@ -238,5 +239,5 @@ func (l journalLayout) produce(ctx context.Context, partition int32, records []b
 		return cmp.Or(err, errOddResponse)
 	}
 	answer := resp.Topics[0].Partitions[0]
-	return journalError(answer.ErrorCode, answer.ErrorMessage)
+	return j.errorFor(answer.ErrorCode, answer.ErrorMessage)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/mirrorlog"
 	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/kafka/mirror/destination"
 	"github.com/kalda/kalda/internal/kafka/mirror/source"
@@ -74,6 +75,7 @@ type session struct {
 	from, to *kgo.Client // from is nil without Config.Source
 	writer   *destination.Writer
 	journal  *journal
+	private  *privateJournal
 	problems *problems
 	// patience is how long an error is retried, or 0 for ever.
 	patience time.Duration
@@ -95,7 +97,8 @@ func openSession(config Config) (s *session, err error) {
 		}
 	}
 	s.writer = destination.New(s.to)
-	s.journal = newJournal(s.to)
+	s.journal = newJournal(s.to, mirrorlog.Topic)
+	s.private = &privateJournal{journal: newJournal(s.to, mirrorlog.PrivateTopic), notice: s.noticef}
 	return s, nil
 }
 

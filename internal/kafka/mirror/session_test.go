@@ -37,7 +37,7 @@ func TestCheckpoint_HoldsTheWholePosition(t *testing.T) {
 }
 
 func TestJournal_SkipsStrayRecordsButNotLaterVersions(t *testing.T) {
-	j := newJournal(nil)
+	j := newJournal(nil, mirrorlog.Topic)
 	for partition := range int32(mirrorlog.Partitions) {
 		if err := j.apply(partition, &batch.Record{Key: []byte("stray"), Value: []byte("text")}); err != nil {
 			t.Error(err)

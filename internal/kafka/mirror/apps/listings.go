@@ -22,6 +22,8 @@ type listing struct {
 	list  func(context.Context, *kgo.Client) (printableNames []string, err error)
 	// isACLs marks the list that a backup does without, because it holds the ACLs themselves.
 	isACLs bool
+	// isLack marks a list of what a cluster lacks, so the same name on the destination is no remedy.
+	isLack bool
 }
 
 const (
@@ -45,7 +47,7 @@ var listings = []listing{
 	},
 	{
 		name: "share groups", what: "these share groups, which show no position",
-		right: "Describe on the groups", list: listShareGroupsWithoutOffsets,
+		right: "Describe on the groups", list: listShareGroupsWithoutOffsets, isLack: true,
 	},
 }
 
@@ -66,7 +68,7 @@ func (l listing) selectFrom(notes []appstate.Note) []appstate.Note {
 func stillMissing(ctx context.Context, client *kgo.Client, notes []appstate.Note) []appstate.Note {
 	present := map[appstate.Note]bool{}
 	for _, l := range listings {
-		if len(l.selectFrom(notes)) == 0 {
+		if l.isLack || len(l.selectFrom(notes)) == 0 {
 			continue
 		}
 		found, _ := l.read(ctx, client) // After an error, the names stay listed.
@@ -160,11 +162,18 @@ func listBrokerSettings(ctx context.Context, client *kgo.Client) (names []string
 	return names, kerr.ErrorForCode(resp.Resources[0].ErrorCode)
 }
 
+// listShareGroupsWithoutOffsets includes single partitions. Apache Kafka shows no start offset before the
+// first acknowledgement, or if it cannot read the state, although records may be waiting.
 func listShareGroupsWithoutOffsets(ctx context.Context, client *kgo.Client) (names []string, err error) {
 	groups, err := source.ShareGroups(ctx, client, nil)
 	for _, g := range groups {
 		if len(g.Offsets) == 0 {
 			names = append(names, printable.Name(g.Name))
+		}
+		for _, o := range g.Offsets {
+			if o.Offset < 0 {
+				names = append(names, fmt.Sprintf("%s in %v", printable.Name(g.Name), o.Partition))
+			}
 		}
 	}
 	return names, err

@@ -84,7 +84,7 @@ func TestMirrorsTopicNeedsClusterAction(t *testing.T) {
 		user := kadm.NewClient(client)
 		f.allow(kadm.NewACLs().Topics("*"), kadm.OpAll)
 		f.allow(kadm.NewACLs().Clusters(), kadm.OpCreate, kadm.OpDelete, kadm.OpAlter)
-		for _, name := range []string{topic, "__kalda.mirror"} {
+		for _, name := range []string{topic, "__kalda.mirror", mirrorlog.PrivateTopic} {
 			_, err := user.CreateTopic(f.ctx, 1, 1, nil, name)
 			f.is(err, clienterr.ClusterAuthorizationFailed)
 		}
