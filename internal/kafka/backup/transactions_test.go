@@ -139,8 +139,7 @@ func (r *rig) keepProcessing() (stop func()) {
 	r.CreateTopic("in", 1, 1)
 	r.write("in", make([]string, 5000)...)
 	session, err := kgo.NewGroupTransactSession(r.ClientOptions(kgo.TransactionalID("x"), kgo.ConsumerGroup("g"),
-		kgo.ConsumeTopics("in"), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
-		kgo.RequireStableFetchOffsets())...)
+		kgo.ConsumeTopics("in"), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))...)
 	r.must(err)
 	stopSteps := r.keepCalling(func(i int) {
 		r.must(session.PollRecords(r.t.Context(), 1).Err())
