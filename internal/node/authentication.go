@@ -15,7 +15,7 @@ import (
 func (n *Node) loadSecurity(ctx context.Context) (err error) {
 	n.security, err = authn.NewNode(ctx, authn.NodeConfig{
 		Server: n.cfg, Dynamic: n.dynamic(), Properties: n.properties, Image: n.source.newestImage,
-		Network: n.network, Log: n.logs.Named("security"),
+		Network: n.network, Log: n.logs.Named("security"), ControllerLogins: n.controllerLogins,
 	})
 	return err
 }

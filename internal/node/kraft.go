@@ -43,6 +43,8 @@ type kraftNode struct {
 
 	balancer *balancer.Service // nil without the controller role or kalda.balancer.enable
 
+	storedLogins atomic.Pointer[storage.LogCopy] // nil unless controllerLogins needs it
+
 	historyTrimmed atomic.Bool // the leader had only a snapshot in place of the recorded batch
 	historyLost    atomic.Bool // the leader lacks that batch
 }
@@ -101,6 +103,7 @@ func (n *kraftNode) open() (err error) {
 	if err := n.checkVoters(); err != nil {
 		return err
 	}
+	n.loadStoredLogins()
 	n.buildMembership()
 	return n.buildBalancer()
 }

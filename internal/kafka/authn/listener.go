@@ -131,8 +131,8 @@ func (n *Node) addMechanism(ctx context.Context, server *serverSecurity, s setti
 		validator, err = n.tokenValidator(ctx, s, module.Options)
 		m.Start, server.unsignedTokens = validator.Start, s.takesUnsignedTokens()
 	default:
-		scram := n.scram(name)
-		m.Start, server.passwords = scram.Start, append(server.passwords, scram.Match)
+		m.Start = n.scram(name, n.loginsOf(s.listener)).Start
+		server.passwords = append(server.passwords, n.scram(name, n.cfg.Image).Match)
 	}
 	if err == nil {
 		server.Mechanisms = append(server.Mechanisms, m)
@@ -153,14 +153,22 @@ func plainUsers(modules []jaas.Module) sasl.Passwords {
 	return users
 }
 
-// scram checks against the credentials and delegation tokens of the newest metadata.
-func (n *Node) scram(mechanism string) sasl.Scram {
+// loginsOf returns the source of a listener's SCRAM credentials.
+func (n *Node) loginsOf(listener string) func() *meta.Image {
+	if n.cfg.ControllerLogins != nil && slices.Contains(n.cfg.Server.ControllerListenerNames, listener) {
+		return n.cfg.ControllerLogins
+	}
+	return n.cfg.Image
+}
+
+// scram checks against the credentials in logins, and the delegation tokens of the newest metadata.
+func (n *Node) scram(mechanism string, logins func() *meta.Image) sasl.Scram {
 	id, hash := meta.ScramSHA256, sha256.New
 	if mechanism == sasl.ScramSHA512 {
 		id, hash = meta.ScramSHA512, sha512.New
 	}
 	return sasl.Scram{Hash: hash, Token: n.delegationToken, User: func(name string) *sasl.Credential {
-		c := n.cfg.Image().ScramCredential(name, id)
+		c := logins().ScramCredential(name, id)
 		if c == nil {
 			return nil
 		}

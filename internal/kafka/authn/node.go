@@ -9,7 +9,6 @@ import (
 	"iter"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -35,6 +34,9 @@ type NodeConfig struct {
 	Image      func() *meta.Image // the newest metadata, for SCRAM credentials and delegation tokens
 	Network    transport.Network
 	Log        *slog.Logger
+
+	// ControllerLogins, if set, replaces Image for the SCRAM credentials of the controller listeners.
+	ControllerLogins func() *meta.Image
 }
 
 // Node is the security of a server's listeners and of its connections to other nodes.
@@ -170,9 +172,6 @@ func (n *Node) link(s settings, l *listener, p *certs.Provider) (*clientSecurity
 		if !slices.Contains(enabled, mechanism) {
 			return nil, fmt.Errorf("%s=%s must be included in sasl.enabled.mechanisms %v",
 				l.mechanismKey, mechanism, enabled)
-		}
-		if l.mechanismKey == setting.SASLMechanismControllerProtocol && strings.HasPrefix(mechanism, "SCRAM") {
-			s.log.Warn("with SCRAM between controllers, a new quorum of more than one controller will be unable to elect its first leader, because SCRAM's credentials are in the metadata log; choose another sasl.mechanism.controller.protocol")
 		}
 	}
 	if p != nil && l.bound {
