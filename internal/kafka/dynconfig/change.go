@@ -128,6 +128,10 @@ func (c *Change) checkSyntax() (kerr.Code, string) {
 // checkBrokerChange rejects a change that would leave this broker with invalid dynamic settings. An empty
 // name stands for the cluster-wide defaults.
 func (s *Settings) checkBrokerChange(c *Change) {
+	if s.changesPeerConnectionLimit(c) {
+		s.checkAsOwnChange(c)
+		return
+	}
 	if c.Name != "" {
 		s.checkPerBrokerChange(c)
 	}

@@ -82,7 +82,7 @@ func (c *configsRun) alterResourceConfigs(
 		r.Configs = append(r.Configs, config)
 	}
 	req.Resources = append(req.Resources, r)
-	resp, err := c.requestForEntity(ctx, e, req)
+	resp, err := c.sendConfigChange(ctx, e, req)
 	if err != nil {
 		return err
 	}
