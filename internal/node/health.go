@@ -118,29 +118,6 @@ func (n *Node) describeCluster(callsBrokers bool) *health.Cluster {
 	return c
 }
 
-// brokenLinks tries the leaders of this broker's replicas that are out of sync.
-func (n *Node) brokenLinks() []health.BrokenLink {
-	if n.observer.collector.Brokers.Network == nil {
-		return nil
-	}
-	img, self := n.image.Load(), meta.NodeID(n.cfg.NodeID)
-	leaders := map[meta.NodeID]bool{}
-	for t := range img.Topics() {
-		for _, p := range t.Partitions {
-			if slices.Contains(p.Replicas, self) && !slices.Contains(p.ISR, self) {
-				leaders[p.Leader] = true
-			}
-		}
-	}
-	addrs := map[meta.NodeID]string{}
-	for b := range img.Brokers() {
-		if e, err := n.endpointToCall(b); err == nil && leaders[b.ID] {
-			addrs[b.ID] = endpointAddr(e)
-		}
-	}
-	return n.observer.collector.BrokenLinks(n.running, addrs)
-}
-
 func endpointAddr(e meta.Endpoint) string { return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))) }
 
 func (n *kraftNode) controlPlane(ctx context.Context) health.ControlPlane {

@@ -19,6 +19,9 @@ const maxDiagnosticBytes = 16 << 20
 // DescribeLogDirs and ListGroups name every topic and group, and DescribeAcls name users and hosts.
 func (n *Node) answerAsBroker(user authorizer.Session, request, response *kmsg.Tags) {
 	healthquery.Respond(request, response, func(q healthquery.Question) healthquery.Answer {
+		if q.ConnectionsOf != nil {
+			return healthquery.Answer{Connections: n.connectionsOf(*q.ConnectionsOf)}
+		}
 		if q.CallBack != nil {
 			return n.answerCallBack(q.CallBack)
 		}

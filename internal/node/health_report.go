@@ -137,6 +137,7 @@ func (n *Node) report() *health.Report {
 	if n.broker != nil {
 		n.reportLogDirs(r)
 		n.reportDamage(r)
+		r.FetchesFrom = n.answeringLeaders()
 		n.reportMissingTopics(r)
 	}
 	if kraft, ok := n.source.(*kraftNode); ok {

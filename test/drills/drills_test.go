@@ -48,6 +48,7 @@ var drills = []struct {
 	{"expiring-certificate", true, expiringCertificate},
 	{"controller-certificate", false, controllerCertificate},
 	{"leaked-connections", false, leakedConnections},
+	{"full-broker", false, fullBroker},
 	{"few-descriptors", false, fewDescriptors},
 	{"min-isr-too-high", false, minISRTooHigh},
 	{"mixed-durability", false, mixedDurability},

@@ -114,6 +114,21 @@ func leakedConnections(d *drill) {
 	d.runBlock("configs", "BROKER=2", "LIMIT=1000")
 }
 
+// Neither the doctor nor the remedy gets a connection to the broker.
+func fullBroker(d *drill) {
+	nodes := d.configureKRaft("inter.broker.listener.name=INTERNAL\n"+
+		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT\n",
+		broker, broker, controller)
+	for _, k := range nodes[:2] {
+		listeners := fmt.Sprintf("listeners=PLAINTEXT://%s,INTERNAL://127.0.0.1:%d\n", k.Address(), d.Port())
+		d.must(k.AppendConfig(listeners + "advertised." + listeners + "max.connections=40"))
+	}
+	d.start(nodes...)
+	d.inject(func() { d.leakConnections(nodes[1].Address(), 80) }, health.ConnectionLimit,
+		"broker 2 has .* of at most 40")
+	d.runBlock("configs", "BROKER=2", "LIMIT=1000")
+}
+
 func fewDescriptors(d *drill) {
 	victim := d.startKRaft("", combined, broker)[1]
 	d.leakConnections(victim.Address(), 430)

@@ -41,6 +41,8 @@ type Broker struct {
 	Contact     Contact
 	Failure     string // the error behind Contact
 	LoginFailed bool   // It is Silent because TLS or SASL failed.
+	// Connections is what another broker has found out about a Silent one. It may be nil.
+	Connections *ConnectionCount
 
 	Report   *Report       // Of a broker that sends none, the observer fills in what it can.
 	Unsynced bool          // It is known to acknowledge writes before it syncs them.

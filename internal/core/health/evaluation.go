@@ -47,6 +47,7 @@ func (c *Cluster) Findings(viewer Viewer) []Finding {
 		e.nodeFaults[id] = e.checkMachine(e.subject(id), e.reports[id])
 		e.checkStorage(id, e.reports[id])
 	}
+	e.checkRelayedLimits()
 	e.checkController()
 	e.checkBrokers()
 	e.checkLinks()

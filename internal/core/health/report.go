@@ -37,6 +37,7 @@ type Report struct {
 	RebalancingGroups []string          `json:",omitempty"`
 	StuckGroups       []string          `json:",omitempty"` // They are in a rebalance that does not end.
 	MissingTopics     map[string]int16  `json:",omitempty"` // needed internal topics, with their factors
+	FetchesFrom       []meta.NodeID     `json:",omitempty"` // the leaders that answer its fetches
 	BrokenLinks       []BrokenLink      `json:",omitempty"`
 	OldClients        *OldClients       `json:",omitempty"`
 

@@ -88,7 +88,7 @@ func (e *evaluation) brokerFault(b *Broker) *Finding {
 	wrongAddress := func(why string) *Finding {
 		return node.finding(AddressUnreachable, Error, fmt.Sprintf("%s advertises %s, %s", node, b.Addr, why),
 			"Correct its advertised.listeners and restart it, or correct DNS, the firewall or the port mapping. "+
-				e.command("cluster list-endpoints", "")+" lists the addresses.")
+				e.command("cluster list-endpoints", "")+" lists the addresses."+e.restartWarning(b.ID))
 	}
 	twin := slices.IndexFunc(e.Brokers, func(other *Broker) bool {
 		return other.ID < b.ID && other.Addr == b.Addr && other.Contact == Answered
@@ -96,6 +96,8 @@ func (e *evaluation) brokerFault(b *Broker) *Finding {
 	switch {
 	case b.Fenced:
 		return node.finding(BrokerDown, Warning, fmt.Sprintf("%s is down, or is cut off from the controller", node), startNode)
+	case e.originCannotCall(b): // checkLinks reports that.
+		return nil
 	case b.Contact == WrongAddress:
 		return wrongAddress("which does not lead to it from here: " + b.Failure)
 	case twin >= 0:
@@ -106,8 +108,6 @@ func (e *evaluation) brokerFault(b *Broker) *Finding {
 		return node.finding(BrokerUnresponsive, Error,
 			fmt.Sprintf("%s is registered, but does not answer at its advertised address %s: %s", node, b.Addr, b.Failure),
 			"If it has stopped, start it with `kalda server server.properties`. Otherwise check its advertised.listeners and the firewall.")
-	case e.refusesOrigin(b): // checkLinks reports that.
-		return nil
 	case b.Contact == Silent:
 		return node.finding(BrokerUnresponsive, Warning,
 			fmt.Sprintf("%s accepts connections at %s, but does not answer: %s", node, b.Addr, b.Failure),

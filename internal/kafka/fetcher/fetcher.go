@@ -97,6 +97,7 @@ type fetcher struct {
 	stop     context.CancelFunc
 	assigned int          // guarded by the pool's mutex
 	refills  atomic.Int32 // the number of assigned followers that are in a refill
+	link     linkState
 
 	mu        sync.Mutex
 	updates   map[partitionKey]*follower // nil removes the partition
@@ -202,6 +203,7 @@ func (f *fetcher) round(ctx context.Context, interrupt context.CancelFunc) {
 		wait = min(wait, max(f.resumeAt.Sub(now), time.Millisecond))
 	}
 	if f.session.size == 0 {
+		f.link.onIdle()
 		f.resetSession()
 		clock.Sleep(ctx.Done(), max(wait, minBackoff))
 		return
@@ -222,6 +224,7 @@ func (f *fetcher) onFailure(err error) {
 			f.log.Warn("fetching from the leader failed; retrying", "error", err)
 		}
 		f.unreachable = true
+		f.link.onFailure(time.Now(), err)
 		f.pool.stopExtra(f.id)
 	}
 	f.resetSession()

@@ -67,11 +67,13 @@ func (f *fetcher) awaitResponse(interrupted context.Context) bool {
 // onResponse handles f.response, which answers the oldest request in flight.
 func (f *fetcher) onResponse(interrupted context.Context) error {
 	request := f.session.number - int64(f.window.InFlight())
-	sent := f.window.OnResponse(f.client.ResponseBegan(), time.Now(), f.takeTiming())
+	now := time.Now()
+	sent := f.window.OnResponse(f.client.ResponseBegan(), now, f.takeTiming())
 	if code := kerr.Code(f.response.ErrorCode); code != kerr.None {
 		clock.Sleep(interrupted.Done(), shortWait)
 		return code
 	}
+	f.link.onAnswer(now)
 	if f.unreachable {
 		f.unreachable = false
 		f.log.Info("fetching from the leader works again")

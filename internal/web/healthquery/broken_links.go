@@ -14,30 +14,42 @@ import (
 	"github.com/kalda/kalda/internal/peer"
 )
 
-// BrokenLinks calls some brokers, and returns those that it cannot reach or log in to. One that is only slow
-// is left out. It takes at most dialTimeout, so it fits into the answer to another observer.
-func (k *Collector) BrokenLinks(ctx context.Context, addrs map[meta.NodeID]string) []health.BrokenLink {
+// SuspectLink leads to a broker that does not answer this broker's fetches.
+type SuspectLink struct {
+	Addr       string
+	FetchError error // why they keep failing; nil if they have not failed yet
+}
+
+// BrokenLinks calls some brokers, to find the step at which each link fails. A link whose fetches fail is
+// broken even if that small call succeeds; one that is only slow is not. It takes at most dialTimeout, so it
+// fits into the answer to another observer.
+func (k *Collector) BrokenLinks(
+	ctx context.Context, suspects map[meta.NodeID]SuspectLink,
+) []health.BrokenLink {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	links := make([]health.BrokenLink, len(addrs))
+	links := make([]health.BrokenLink, len(suspects))
 	var calls sync.WaitGroup
-	for i, id := range slices.Sorted(maps.Keys(addrs)) {
-		calls.Go(func() { links[i] = k.tryLink(ctx, id, addrs[id]) })
+	for i, id := range slices.Sorted(maps.Keys(suspects)) {
+		calls.Go(func() { links[i] = k.tryLink(ctx, id, suspects[id]) })
 	}
 	calls.Wait()
 	return slices.DeleteFunc(links, func(l health.BrokenLink) bool { return l.Failure == "" })
 }
 
-func (k *Collector) tryLink(ctx context.Context, id meta.NodeID, addr string) health.BrokenLink {
-	link := health.BrokenLink{To: id, Addr: addr}
-	if err := k.TryDial(ctx, addr); err != nil {
+func (k *Collector) tryLink(ctx context.Context, id meta.NodeID, s SuspectLink) health.BrokenLink {
+	link := health.BrokenLink{To: id, Addr: s.Addr}
+	if err := k.TryDial(ctx, s.Addr); err != nil {
 		link.Failure = reason(err)
 		return link
 	}
-	_, err := k.Brokers.To(id, addr).Request(ctx, kmsg.NewPtrApiVersionsRequest())
+	_, err := k.Brokers.To(id, s.Addr).Request(ctx, kmsg.NewPtrApiVersionsRequest())
 	link.LoginFailed = peer.IsSecurityError(err)
 	if link.LoginFailed || errors.Is(err, peer.ErrWrongNode) {
 		link.Failure = reason(err)
+	} else if s.FetchError != nil {
+		link.Failure = "its fetches fail: " + reason(s.FetchError)
+		link.LoginFailed = peer.IsSecurityError(s.FetchError)
 	}
 	return link
 }

@@ -46,6 +46,7 @@ func (k *Collector) Collect(ctx context.Context, c *health.Cluster) {
 	if originErr != nil {
 		c.Gaps = append(c.Gaps, gap("the servers that hold the metadata", originErr))
 	}
+	k.askAboutSilentBrokers(ctx, c)
 	k.observeMirrors(ctx, c)
 
 	var controller kmsg.Requestor

@@ -6,16 +6,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/health"
+	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/montag"
 )
 
-// Question is the field montag.Health of a request. All but a CallBack ask for the node's report.
+// Question is the field montag.Health of a request. By default it asks for the node's report.
 type Question struct {
 	ControlPlane bool `json:",omitempty"`
 	Diagnostics  bool `json:",omitempty"` // needs Alter on the cluster
 
 	CallBack *CallBack `json:",omitempty"`
+	// ConnectionsOf asks a broker only to fetch the number of connections from another.
+	ConnectionsOf *meta.NodeID `json:",omitempty"`
 }
 
 // Answer is the field montag.Health of a response.
@@ -23,6 +26,8 @@ type Answer struct {
 	Report *health.Report
 	health.ControlPlane
 	CalledBack *CalledBack `json:",omitempty"`
+
+	Connections *health.ConnectionCount `json:",omitempty"` // answers ConnectionsOf
 
 	// The diagnostics, or the reason why there are none.
 	Metrics, Stacks, Refusal string `json:",omitempty"`
