@@ -110,10 +110,10 @@ func (h *Host) Dirs() *logdirs.Set { return h.dirs }
 // Fetchers returns the fetchers of the followers.
 func (h *Host) Fetchers() *fetcher.Pool { return h.fetchers }
 
-// Ready returns an error until all replicas have rejoined their ISRs after the start, so that a rolling
-// restart can move on to the next broker. It does not wait for replicas that a reassignment adds or that have
-// no leader that serves, and a replica that falls behind later does not make the broker unready. A log
-// directory that is offline, stalled or full makes the broker unready at any time.
+// Ready returns an error until all replicas have rejoined their ISRs after the start. It does not wait for
+// replicas that a reassignment adds or that have no leader that serves, and a replica that falls behind later
+// does not make the broker unready. A log directory that is offline, stalled or full makes the broker unready
+// at any time.
 func (h *Host) Ready() error {
 	if err := h.dirs.Health(); err != nil || h.inSync.Load() {
 		return err
@@ -122,7 +122,6 @@ func (h *Host) Ready() error {
 		return errors.New("the broker is not registered with the controller yet")
 	}
 	self, behind, blocked := h.cfg.Env.NodeID, 0, false
-	var example *partition.Partition
 	for p := range h.Table().Partitions() {
 		switch r := p.Role(); {
 		case r.Leader == meta.NoNode, r.InISR(self), slices.Contains(r.Adding, self):
@@ -130,11 +129,11 @@ func (h *Host) Ready() error {
 		case h.leaderAwaitsStoppedBroker(p):
 			blocked = true
 		default:
-			behind, example = behind+1, p
+			behind++
 		}
 	}
 	if behind > 0 {
-		return fmt.Errorf("%d replicas are not in sync yet, such as %s", behind, example)
+		return fmt.Errorf("%d replicas are not in sync yet", behind) // Anybody may read this, so it names none.
 	}
 	if !blocked {
 		h.inSync.Store(true)
