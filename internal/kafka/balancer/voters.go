@@ -72,6 +72,49 @@ func (q quorum) checkRemovable(view *View, ids []int32) error {
 	return nil
 }
 
+// AnnounceVoterRemoval gives a notice if removing the nodes shrinks the quorum. It changes nothing.
+func (b *Balancer) AnnounceVoterRemoval(ctx context.Context, ids []int32) error {
+	return b.repeat(ctx, func() (done bool, err error) {
+		q, err := b.readQuorum(ctx)
+		if err != nil {
+			return false, err
+		}
+		if notice := q.describeRemoval(ids); notice != "" {
+			b.events.Notice(notice)
+		}
+		return true, nil
+	})
+}
+
+// describeRemoval says what is left of the quorum without the nodes. It returns "" if none of them votes.
+func (q quorum) describeRemoval(ids []int32) string {
+	var leaving []int32
+	left, live := 0, 0
+	for _, v := range q.voters {
+		if slices.Contains(ids, v.ReplicaID) {
+			leaving = append(leaving, v.ReplicaID)
+			continue
+		}
+		left++
+		if !slices.Contains(q.silent(), v.ReplicaID) {
+			live++
+		}
+	}
+	if len(leaving) == 0 {
+		return ""
+	}
+	notice := fmt.Sprintf("This removes the voters %v from the metadata quorum, which shrinks from %d to %d",
+		leaving, len(q.voters), left)
+	spare := live - (left/2 + 1)
+	switch {
+	case spare < 0:
+		return notice + " and would have no running majority. Start the other voters first."
+	case spare == 0:
+		return notice + " and then survives no failure. To avoid that, first run `kalda metadata-quorum add-controller` for another node."
+	}
+	return fmt.Sprintf("%s and then survives the failure of %d.", notice, spare)
+}
+
 // silent returns the voters that do not fetch.
 func (q quorum) silent() (ids []int32) {
 	leader, _ := q.find(q.leader)

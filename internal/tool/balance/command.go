@@ -93,6 +93,9 @@ func Decommission(env *cli.Env, args []string) int {
 		if err := s.CheckRemoval(ctx, s.view, s.cfg.Remove); err != nil {
 			return err
 		}
+		if err := s.AnnounceVoterRemoval(ctx, s.cfg.Remove); err != nil {
+			return err
+		}
 		if o.Has("dry-run") {
 			_, err := s.dryRun(ctx)
 			return err
