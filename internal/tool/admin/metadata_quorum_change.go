@@ -72,11 +72,7 @@ func addController(env *cli.Env, o *opt.Options) int {
 			v.printAdded(env, "DRY RUN of adding")
 			return nil
 		}
-		for key := range p { // The file configures a server, so keep only the client's keys.
-			if !kclient.Admin.HasKey(key) {
-				delete(p, key)
-			}
-		}
+		p = clientOfNode(env, o, p)
 		return withCluster(env, o, p, func(ctx context.Context, c *clusterClient) error {
 			timeout := p.AdminTimeout("request.timeout.ms")
 			requestor, err := c.requestor(ctx)
