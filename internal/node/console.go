@@ -20,6 +20,7 @@ import (
 	"github.com/kalda/kalda/internal/web/actions"
 	"github.com/kalda/kalda/internal/web/kafkaquery"
 	"github.com/kalda/kalda/internal/web/pages"
+	"github.com/kalda/kalda/internal/web/stopquery"
 	"github.com/kalda/kalda/internal/web/zkquery"
 )
 
@@ -81,7 +82,7 @@ func (n *Node) startConsole(zooKeeper func() zkquery.Source) error {
 	}
 	cfg := web.Config{
 		Addr: n.cfg.HTTPListener, TLS: tlsConfig, Metrics: gate.Optional(n.reg.Handler()), Ready: n.Ready,
-		Log: n.logs.Named("console"),
+		CanStop: gate.Optional(stopquery.NewHandler(n.canStop, n.checkAccessRules)), Log: n.logs.Named("console"),
 	}
 	if n.cfg.Bool(setting.KaldaConsoleEnable) {
 		actors := access.Audience(n.cfg.String(setting.KaldaConsoleActions))

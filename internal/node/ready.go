@@ -7,8 +7,8 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 )
 
-// Ready returns nil if the node does its full share of the cluster's work, and the reason otherwise. In a
-// rolling restart the next node may be stopped once the previous one is ready.
+// Ready returns nil if the node does its full share of the cluster's work, and the reason otherwise. The
+// reason names no topic. Whether a node may stop is another question, which canStop answers.
 func (n *Node) Ready() error {
 	if reason := n.unready.Load(); reason != nil {
 		return errors.New(*reason)

@@ -9,6 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/admin"
 	"github.com/kalda/kalda/internal/tool/backup"
 	"github.com/kalda/kalda/internal/tool/balance"
+	"github.com/kalda/kalda/internal/tool/canstop"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/console"
 	"github.com/kalda/kalda/internal/tool/container"
@@ -215,6 +216,7 @@ func accessTools() []Tool {
 func clusterTools() []Tool {
 	return []Tool{
 		{"balance", "spread replicas, disk usage and leaders evenly over the brokers", balance.Balance},
+		{"can-stop", "check that the cluster can do without a node, before you stop it", canstop.Run},
 		{"decommission", "move all replicas off a broker and remove it from the cluster", balance.Decommission},
 		{"mirror", "copy topics from another cluster with the same offsets, and switch over to them", mirror.Mirror},
 		{"kafka-cluster", "show a cluster's id, nodes and API versions, or unregister a node", admin.Cluster},

@@ -1,10 +1,11 @@
 // Package web is the HTTP listener of a Kafka node or a ZooKeeper server, kalda.http.listener.
 //
-//	/metrics       metrics in Prometheus' text format
-//	/health/live   200 while the process can answer at all
-//	/health/ready  200 while the node does its job, else 503 with the reason
-//	/debug/pprof/  Go's profiles, if they are enabled
-//	all others     the web console of package pages
+//	/metrics          metrics in Prometheus' text format
+//	/health/live      200 while the process can answer at all
+//	/health/ready     200 while the node does its job, else 503 with the reason
+//	/health/can-stop  200 if the cluster can do without the node now, else 503 with the reasons
+//	/debug/pprof/     Go's profiles, if they are enabled
+//	all others        the web console of package pages
 //
 // It allows few connections and short waits. Package access identifies users.
 package web
@@ -41,6 +42,7 @@ type Config struct {
 	Metrics  http.Handler // obs.Registry.Handler
 	Pages    http.Handler // nil without the web console
 	Profiles http.Handler // nil without profiles
+	CanStop  http.Handler // nil without that route
 	TLS      *tls.Config  // nil for plain HTTP
 	// Ready returns why the node is not ready, or nil if it is.
 	Ready func() error
@@ -149,6 +151,9 @@ func handler(cfg Config) http.Handler {
 		}
 		writeText(w, http.StatusOK, "ready")
 	})
+	if cfg.CanStop != nil {
+		mux.Handle("GET /health/can-stop", cfg.CanStop)
+	}
 	mux.HandleFunc("GET "+profilesPath, func(w http.ResponseWriter, r *http.Request) {
 		if cfg.Profiles == nil {
 			writeText(w, http.StatusNotFound, "Profiles are off. Set kalda.http.pprof.enable=true.")

@@ -23,6 +23,7 @@ import (
 	"github.com/kalda/kalda/internal/web/access"
 	"github.com/kalda/kalda/internal/web/healthquery"
 	"github.com/kalda/kalda/internal/web/pages"
+	"github.com/kalda/kalda/internal/web/stopquery"
 	"github.com/kalda/kalda/internal/web/zkquery"
 	"github.com/kalda/kalda/internal/zookeeper/admin"
 	"github.com/kalda/kalda/internal/zookeeper/ensemble"
@@ -85,6 +86,7 @@ func (c *Console) listen(addr string) (err error) {
 	registry.OnScrape(c.server.Metrics().Errors.Collect)
 	admin.RegisterCertificateExpiry(registry, c.security)
 	cfg := web.Config{Addr: addr, Metrics: registry.Handler(), Ready: c.ready, Log: c.log}
+	cfg.CanStop = stopquery.NewHandler(c.canStop, c.ready)
 	if c.security.Console != nil {
 		cfg.TLS = c.security.Console.ServerConfig()
 	}

@@ -16,7 +16,7 @@ const joinPollInterval = 50 * time.Millisecond
 
 var errNoQuorum = errors.New("this server is not part of a quorum")
 
-// ready returns nil if the next server of a rolling restart may stop, and the reason otherwise.
+// ready returns nil if the server is in a quorum whose members reach it, and the reason otherwise.
 func (c *Console) ready() error {
 	if !c.inQuorum() {
 		return errNoQuorum

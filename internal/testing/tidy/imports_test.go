@@ -71,6 +71,7 @@ var importRules = []rule{
 	{dir: "internal/core/group", ours: coreBaseAnd("internal/core/meta", "internal/core/spread", "internal/core/streams"), std: pureStd},
 	{dir: "internal/core/streams", ours: coreBaseAnd("internal/core/spread"), std: pureStd},
 	{dir: "internal/core/health", ours: coreBaseAnd("internal/core/meta"), std: pureStd},
+	{dir: "internal/core/canstop", ours: coreBaseAnd("internal/core/zab"), std: pureStd},
 	{dir: "internal/core/cut", ours: coreBaseAnd("internal/core/mirror"), std: pureStd},
 	{dir: "internal/core/backup", ours: coreBaseAnd("internal/core/acl", "internal/core/cut", "internal/core/health", "internal/core/mirror"), std: pureStd},
 	{dir: "internal/core/replica", ours: coreBaseAnd("internal/core/meta"), std: pureStd},

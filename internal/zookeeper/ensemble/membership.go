@@ -12,7 +12,8 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-func newMembership(m zoocfg.Members) *zab.Membership {
+// NewMembership converts the server, group and weight lines of a configuration.
+func NewMembership(m zoocfg.Members) *zab.Membership {
 	out := &zab.Membership{Version: jute.Zxid(m.Version), Lines: m.Lines()}
 	for _, s := range m.Servers {
 		member := zab.Member{
@@ -37,7 +38,7 @@ func parseMembership(text string) (*zab.Membership, error) {
 	if again, err := zoocfg.ParseMembers(m.String()); err != nil || again.String() != m.String() {
 		return nil, fmt.Errorf("%q has an invalid host name", text)
 	}
-	return newMembership(m), nil
+	return NewMembership(m), nil
 }
 
 // membersOf returns the server lines of a membership that parseMembership made.

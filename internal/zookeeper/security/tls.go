@@ -30,6 +30,9 @@ func (t *TLS) Certificate() *x509.Certificate { return t.provider.Leaf() }
 // ServerConfig is for a listener that runs its own handshakes. It does not verify clients' host names.
 func (t *TLS) ServerConfig() *tls.Config { return t.provider.ServerConfig() }
 
+// ClientConfig returns the configuration for calling the same port of another server.
+func (t *TLS) ClientConfig(host string) *tls.Config { return t.provider.ClientConfig(host) }
+
 // TLSConn is an established TLS connection.
 type TLSConn struct{ *tls.Conn }
 

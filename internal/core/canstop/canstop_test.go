@@ -1,0 +1,136 @@
+package canstop
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/kalda/kalda/internal/core/zab"
+)
+
+var orders = PartitionID{"orders", 0}
+
+func seesAll(string) bool { return true }
+
+func quorumOf(voters, members int64) *Quorum {
+	q := &Quorum{Current: map[int64]bool{}, NotReady: map[int64]bool{}}
+	for id := int64(1); id <= members; id++ {
+		q.Membership.Members = append(q.Membership.Members, zab.Member{ID: id, Observer: id > voters, Weight: 1})
+		q.Current[id] = true
+	}
+	return q
+}
+
+// healthy returns five brokers that all vote, with one partition that is led by its first replica.
+func healthy(minISR int, replicas ...int32) *Cluster {
+	c := &Cluster{
+		Quorum: quorumOf(5, 5), Brokers: map[int32]*Broker{}, Moves: map[PartitionID][]int32{}, SeesAnyTopic: true,
+	}
+	for id := range int32(5) {
+		c.Brokers[id+1] = &Broker{
+			Partitions: map[PartitionID]Partition{orders: {replicas[0], replicas, replicas, minISR}},
+			FirstEnds:  map[PartitionID]int64{orders: 7}, LastEnds: map[PartitionID]int64{orders: 7},
+		}
+	}
+	return c
+}
+
+func want(t *testing.T, v Verdict, canStop bool, text string) {
+	t.Helper()
+	if got := v.Text(seesAll); v.CanStop() != canStop || !strings.Contains(got, text) {
+		t.Errorf("got %q, want %v with %q", got, canStop, text)
+	}
+}
+
+func TestCluster_CountsOnlyProvenReplicas(t *testing.T) {
+	for text, fault := range map[string]func(*Cluster){
+		"is down":                 func(c *Cluster) { delete(c.Brokers, 3) },
+		"does not answer":         func(c *Cluster) { c.Brokers[3] = nil },
+		"is not ready":            func(c *Cluster) { c.Brokers[3].NotReady = true },
+		"does not keep up":        func(c *Cluster) { c.Quorum.Current[3] = false },
+		"does not keep up with t": func(c *Cluster) { c.Quorum, c.Brokers[3].CutOff = nil, true },
+		"does not serve":          func(c *Cluster) { c.Brokers[3].LastEnds = nil },
+		"is behind":               func(c *Cluster) { c.Brokers[3].LastEnds[orders] = 6 },
+		"cannot fetch":            func(c *Cluster) { c.Brokers[3].CannotReach = []int32{2} },
+		"is giving up":            func(c *Cluster) { c.Moves[orders] = []int32{3} },
+		"is out of sync": func(c *Cluster) { // Only one broker knows it yet.
+			p := c.Brokers[2].Partitions[orders]
+			p.ISR = []int32{1, 2}
+			c.Brokers[2].Partitions[orders] = p
+		},
+	} {
+		for minISR := 1; minISR <= 3; minISR++ {
+			c := healthy(minISR, 1, 2, 3)
+			want(t, c.Decide(1), true, "")
+			fault(c)
+			want(t, c.Decide(3), minISR < 3 || len(c.Moves) == 0, "")
+			if minISR == 1 {
+				want(t, c.Decide(1), true, "")
+			} else {
+				want(t, c.Decide(1), false, "broker 3 "+text)
+			}
+		}
+	}
+}
+
+func TestCluster_NamesWhatHasNoRedundancy(t *testing.T) {
+	want(t, healthy(2, 1).Decide(1), true, "only replica is offline during the stop (1 partition of orders)")
+	want(t, healthy(2, 1, 2).Decide(1), true, "needs every replica")
+	moving := healthy(2, 1, 2)
+	moving.Moves[orders] = nil
+	want(t, moving.Decide(1), false, "reassignment")
+}
+
+func TestCluster_SaysNoOnPartialKnowledge(t *testing.T) {
+	want(t, healthy(0, 1, 2, 3).Decide(1), false, "unknown")
+	for _, hide := range []func(*Cluster){
+		func(c *Cluster) { c.Brokers[1].HiddenTopics = true },
+		func(c *Cluster) { c.Brokers[1], c.SeesAnyTopic = nil, false },
+		func(c *Cluster) { c.Brokers[1], c.Brokers[2].HiddenTopics = nil, true },
+		func(c *Cluster) { clear(c.Quorum.Current) },
+	} {
+		c := healthy(1, 1, 2, 3)
+		hide(c)
+		want(t, c.Decide(1), false, "cannot tell")
+	}
+	empty := Cluster{Brokers: map[int32]*Broker{1: {}}, SeesAnyTopic: true}
+	want(t, empty.Decide(9), false, "no node 9")
+}
+
+func TestQuorum_EverySetOfVoters(t *testing.T) {
+	for voters := int64(1); voters <= 6; voters++ {
+		for set := range 1 << voters {
+			q := quorumOf(voters, 7)
+			var others int64
+			for id := int64(1); id <= voters; id++ {
+				q.Current[id] = set>>(id-1)&1 == 1
+				if id != 1 && q.Current[id] {
+					others++
+				}
+			}
+			want(t, q.Decide(1), 2*others > voters || others == voters-1, "")
+		}
+	}
+	want(t, quorumOf(2, 2).Decide(1), true, "by design")
+	q := quorumOf(3, 4)
+	q.NotReady[2] = true
+	want(t, q.Decide(1), false, "voter 2 is not ready")
+	want(t, q.Decide(4), true, "")
+	want(t, q.Decide(5), false, "no node 5")
+	q.Membership.Members[2].Weight = 3
+	want(t, q.Decide(1), true, "")
+}
+
+func TestVerdict_TextIsBoundedAndHidesTopics(t *testing.T) {
+	texts := map[PartitionID]string{}
+	for i := range 30 {
+		texts[PartitionID{fmt.Sprint("secret", i), 0}] = "a"
+		texts[PartitionID{"secret", int32(i)}] = fmt.Sprint("b", i)
+	}
+	v := Verdict{Obstacles: groupByText(texts)}
+	want(t, v, false, "and 20 more)")
+	want(t, v, false, "- 11 more")
+	if text := v.Text(func(string) bool { return false }); strings.Contains(text, "secret") {
+		t.Error(text)
+	}
+}

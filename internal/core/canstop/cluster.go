@@ -1,0 +1,155 @@
+package canstop
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Cluster is what has been observed of a Kafka cluster since the question was asked.
+type Cluster struct {
+	Quorum  *Quorum           // nil in ZooKeeper mode
+	Brokers map[int32]*Broker // those that are not fenced; nil for one that did not answer
+	// Moves has an entry for each reassignment, with the replicas that it removes.
+	Moves map[PartitionID][]int32
+	// SeesAnyTopic says that the user may describe a topic of an arbitrary name.
+	SeesAnyTopic bool
+}
+
+// Broker is what a broker has answered.
+type Broker struct {
+	NotReady     bool
+	CutOff       bool    // It says that it has lost the controller or ZooKeeper.
+	HiddenTopics bool    // It has logs of topics that the user may not describe.
+	CannotReach  []int32 // brokers that it fails to fetch from
+
+	// Partitions is its own view of the partitions that have a replica on the node in question.
+	Partitions map[PartitionID]Partition
+	// FirstEnds and LastEnds are the end offsets of its working replicas, in the first and the last reading.
+	FirstEnds, LastEnds map[PartitionID]int64
+}
+
+// Partition is a partition's metadata.
+type Partition struct {
+	Leader        int32 // negative if there is none
+	Replicas, ISR []int32
+	MinISR        int // 0 if unknown
+}
+
+// Decide says whether a node can stop. Brokers learn of a change at different times, and their defaults for
+// min.insync.replicas may differ, so the stop must be safe in the view of each.
+func (c *Cluster) Decide(node int32) Verdict {
+	v := Verdict{Node: int64(node)}
+	_, exists := c.Brokers[node]
+	if c.Quorum != nil {
+		v = c.Quorum.without(v.Node)
+		_, isMember := c.Quorum.Membership.Member(v.Node)
+		exists = exists || isMember
+	}
+	if c.mayHideTopicsOf(node) {
+		return Unknown(v.Node, "this user may not describe all topics", true)
+	}
+	witnesses := slices.DeleteFunc(slices.Sorted(maps.Keys(c.Brokers)), c.lacksMetadata)
+	if len(witnesses) == 0 {
+		return Unknown(v.Node, "no broker with current metadata answers at its advertised address", false)
+	}
+	obstacles, notes := map[PartitionID]string{}, map[PartitionID]string{}
+	for _, witness := range witnesses {
+		for id, p := range c.Brokers[witness].Partitions {
+			exists = true
+			switch obstacle := c.obstacle(node, id, p); {
+			case obstacle != "":
+				obstacles[id] = obstacle
+			case len(p.Replicas) == 1:
+				notes[id] = "the only replica is offline during the stop"
+			case len(p.Replicas) <= p.MinISR:
+				notes[id] = "min.insync.replicas needs every replica, so writes fail during the stop"
+			}
+		}
+	}
+	if !exists {
+		return noSuchNode(v.Node)
+	}
+	v.Obstacles = append(v.Obstacles, groupByText(obstacles)...)
+	v.Notes = append(v.Notes, groupByText(notes)...)
+	return v
+}
+
+// mayHideTopicsOf reports whether the node may have partitions that the metadata does not show to this user.
+// Only the node's own list of logs settles that. Without it, the user must be able to see everything.
+func (c *Cluster) mayHideTopicsOf(node int32) bool {
+	if b := c.Brokers[node]; b != nil {
+		return b.HiddenTopics
+	}
+	for _, b := range c.Brokers {
+		if b != nil && b.HiddenTopics {
+			return true
+		}
+	}
+	return !c.SeesAnyTopic
+}
+
+func (c *Cluster) lacksMetadata(broker int32) bool {
+	b := c.Brokers[broker]
+	return b == nil || b.CutOff || c.Quorum != nil && !c.Quorum.Current[int64(broker)]
+}
+
+// obstacle returns why a partition cannot do without the node, or "".
+func (c *Cluster) obstacle(node int32, id PartitionID, p Partition) string {
+	if p.MinISR < 1 {
+		return "cannot tell: min.insync.replicas is unknown"
+	}
+	others := slices.DeleteFunc(slices.Clone(p.Replicas), func(r int32) bool { return r == node })
+	var faults []string
+	for _, replica := range slices.Sorted(slices.Values(others)) {
+		if fault := c.replicaFault(replica, node, id, p); fault != "" {
+			faults = append(faults, fmt.Sprintf("broker %d %s", replica, fault))
+		}
+	}
+	remaining := len(others) - len(faults)
+	_, isMoving := c.Moves[id]
+	switch {
+	case remaining >= p.MinISR:
+		return ""
+	case isMoving:
+		faults = append(faults, "a reassignment is under way")
+	case len(faults) == 0: // It has no redundancy by design.
+		return ""
+	}
+	return fmt.Sprintf("in-sync replicas would be %d, below min.insync.replicas=%d: %s",
+		remaining, p.MinISR, strings.Join(faults, "; "))
+}
+
+// replicaFault returns why a replica cannot be relied on while the node is stopped, or "".
+func (c *Cluster) replicaFault(replica, node int32, id PartitionID, p Partition) string {
+	b, isListed := c.Brokers[replica]
+	switch {
+	case !isListed:
+		return "is down"
+	case b == nil:
+		return "does not answer"
+	case p.Leader < 0 || !slices.Contains(p.ISR, replica):
+		return "is out of sync"
+	case c.lacksMetadata(replica):
+		return "does not keep up with the metadata"
+	case b.NotReady:
+		return "is not ready"
+	case slices.Contains(c.Moves[id], replica):
+		return "is giving up its replica"
+	}
+	end, isOnline := b.LastEnds[id]
+	leader := c.Brokers[p.Leader]
+	mayLead := func(other int32) bool {
+		return other != node && c.Brokers[other] != nil && slices.Contains(p.ISR, other)
+	}
+	switch {
+	case !isOnline:
+		return "does not serve its replica"
+	case leader != nil && end < leader.FirstEnds[id]:
+		return "is behind the leader"
+	case slices.ContainsFunc(b.CannotReach, mayLead):
+		return "cannot fetch from another replica"
+	}
+	return ""
+}

@@ -1,0 +1,53 @@
+package canstop
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/kalda/kalda/internal/core/zab"
+)
+
+// Quorum is a ZooKeeper ensemble or a KRaft quorum. The latter is one group of voters with the weight 1.
+type Quorum struct {
+	Membership zab.Membership
+	// Current holds the members that have shown, since the question, that they lead or keep up with the leader.
+	Current map[int64]bool
+	// NotReady holds the members that say that they are not ready, as one does while it stops.
+	NotReady map[int64]bool
+}
+
+// Decide says whether the quorum survives the stop of a member.
+func (q *Quorum) Decide(node int64) Verdict {
+	if _, isMember := q.Membership.Member(node); !isMember {
+		return noSuchNode(node)
+	}
+	return q.without(node)
+}
+
+func noSuchNode(node int64) Verdict {
+	return Unknown(node, fmt.Sprintf("the cluster has no node %d", node), true)
+}
+
+func (q *Quorum) without(node int64) Verdict {
+	v := Verdict{Node: node}
+	remains := func(id int64) bool { return id != node && q.Current[id] && !q.NotReady[id] }
+	if q.Membership.IsQuorum(remains) {
+		return v
+	}
+	var missing []string
+	for _, m := range q.Membership.Members {
+		switch {
+		case m.ID == node || m.Observer || m.Weight == 0:
+		case !q.Current[m.ID]:
+			missing = append(missing, fmt.Sprintf("voter %d is down, behind or unreachable", m.ID))
+		case q.NotReady[m.ID]:
+			missing = append(missing, fmt.Sprintf("voter %d is not ready", m.ID))
+		}
+	}
+	if len(missing) == 0 {
+		v.Notes = []Reason{{Text: "there is no quorum while this voter is stopped"}}
+	} else {
+		v.Obstacles = []Reason{{Text: "the quorum would be lost: " + strings.Join(missing, "; ")}}
+	}
+	return v
+}

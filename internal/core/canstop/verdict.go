@@ -1,0 +1,104 @@
+package canstop
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+const (
+	maxNamed = 10 // topics in one line of a verdict's text
+	maxLines = 20 // obstacles in that text, and notes
+)
+
+// PartitionID names a partition.
+type PartitionID struct {
+	Topic string
+	Index int32
+}
+
+// Reason is a statement about the cluster, or about some partitions. Its Text never names a topic.
+type Reason struct {
+	Text       string
+	Partitions []PartitionID
+}
+
+// Verdict says whether a node can stop.
+type Verdict struct {
+	Node      int64
+	Obstacles []Reason
+	Notes     []Reason // what has no redundancy by design
+	// Final says that waiting will not help, because the node's id or the user's rights are wrong.
+	Final bool
+}
+
+// Unknown returns the verdict for a cluster that could not be observed.
+func Unknown(node int64, why string, final bool) Verdict {
+	return Verdict{Node: node, Obstacles: []Reason{{Text: "cannot tell: " + why}}, Final: final}
+}
+
+// CanStop reports whether the answer is yes.
+func (v Verdict) CanStop() bool { return len(v.Obstacles) == 0 }
+
+// Text returns the answer and its reasons, one to a line. It names only the topics that the reader sees.
+func (v Verdict) Text(sees func(topic string) bool) string {
+	answer := "can stop"
+	if !v.CanStop() {
+		answer = "must not stop now"
+	}
+	lines := []string{fmt.Sprintf("Node %d %s.", v.Node, answer)}
+	list := func(prefix string, reasons []Reason) {
+		for _, r := range reasons[:min(len(reasons), maxLines)] {
+			lines = append(lines, prefix+r.Text+describePartitions(r.Partitions, sees))
+		}
+		if len(reasons) > maxLines {
+			lines = append(lines, fmt.Sprintf("%s%d more", prefix, len(reasons)-maxLines))
+		}
+	}
+	list("- ", v.Obstacles)
+	list("- no redundancy by design: ", v.Notes)
+	return strings.Join(lines, "\n")
+}
+
+// describePartitions counts sorted partitions, and names their first topics.
+func describePartitions(partitions []PartitionID, sees func(string) bool) string {
+	if len(partitions) == 0 {
+		return ""
+	}
+	count := fmt.Sprint(len(partitions), " partitions")
+	if len(partitions) == 1 {
+		count = "1 partition"
+	}
+	var topics []string
+	for _, p := range partitions {
+		topics = append(topics, p.Topic)
+	}
+	topics = slices.Compact(topics)
+	total := len(topics)
+	topics = slices.DeleteFunc(topics, func(topic string) bool { return !sees(topic) })
+	topics = topics[:min(len(topics), maxNamed)]
+	switch len(topics) {
+	case 0:
+		return fmt.Sprintf(" (%s)", count)
+	case total:
+		return fmt.Sprintf(" (%s of %s)", count, strings.Join(topics, ", "))
+	}
+	return fmt.Sprintf(" (%s of %s and %d more)", count, strings.Join(topics, ", "), total-len(topics))
+}
+
+// groupByText returns one Reason for the partitions that have the same text, in a fixed order.
+func groupByText(texts map[PartitionID]string) (reasons []Reason) {
+	groups := map[string][]PartitionID{}
+	for id, text := range texts {
+		groups[text] = append(groups[text], id)
+	}
+	for text, ids := range groups {
+		slices.SortFunc(ids, func(a, b PartitionID) int {
+			return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Index, b.Index))
+		})
+		reasons = append(reasons, Reason{text, ids})
+	}
+	slices.SortFunc(reasons, func(a, b Reason) int { return cmp.Compare(a.Text, b.Text) })
+	return reasons
+}

@@ -1,0 +1,155 @@
+package stopquery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/kalda/kalda/internal/config/zoocfg"
+	"github.com/kalda/kalda/internal/core/canstop"
+	"github.com/kalda/kalda/internal/core/zab"
+	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/transport"
+	"github.com/kalda/kalda/internal/web/zkquery"
+	"github.com/kalda/kalda/internal/zkclient"
+	"github.com/kalda/kalda/internal/zookeeper/ensemble"
+)
+
+// maxServers bounds the addresses that are tried at once.
+const maxServers = 255
+
+// Ensemble is the way to a ZooKeeper ensemble.
+//
+// A server proves that it is current by opening a session and answering a sync, which go through the leader.
+// The session's id begins with the low byte of the server's. Four-letter words would not do: most are off by
+// default, and srvr still says "follower" for seconds after the link to the leader has broken.
+type Ensemble struct {
+	Network  transport.Network // nil for the operating system's
+	Security zkclient.Security
+	Servers  []string // at least one client address; those of the other members are derived
+	// Members is set by an observer that knows them and has no login. Otherwise the servers are asked.
+	Members *zoocfg.Members
+}
+
+// visit is the outcome of a session with one server.
+type visit struct {
+	addr    string
+	idByte  byte
+	members zoocfg.Members
+	err     error
+}
+
+// Ask observes the ensemble, and decides whether a server can stop.
+func (e Ensemble) Ask(ctx context.Context, node int64) canstop.Verdict {
+	visits := e.visitAll(ctx, e.Servers)
+	at := slices.IndexFunc(visits, func(v visit) bool { return v.err == nil })
+	if at < 0 && e.Members == nil {
+		why := fmt.Sprintf("no server opens a session and lists the members; %s: %v", visits[0].addr, visits[0].err)
+		return canstop.Unknown(node, why, false)
+	}
+	seed := visits[max(at, 0)]
+	members := seed.members
+	if len(members.Servers) == 0 { // It is a standalone server, which needs no id.
+		q := canstop.Quorum{Membership: zab.Membership{Members: []zab.Member{{ID: node, Weight: 1}}}}
+		return q.Decide(node)
+	}
+	current := currentMembers(members, visits)
+	var more []string
+	var unasked []canstop.Reason
+	for _, member := range members.Servers {
+		if e.Security.TLS != nil {
+			member.ClientAddr = member.SecureAddr
+		}
+		switch addr := zkquery.ClientAddrOf(member, members, seed.addr); {
+		case member.ID == node || member.Observer || current[member.ID]:
+		case addr == "":
+			text := fmt.Sprintf("server.%d has no client address; if it runs, list it in `kalda can-stop --zookeeper`", member.ID)
+			unasked = append(unasked, canstop.Reason{Text: text})
+		case !slices.Contains(e.Servers, addr):
+			more = append(more, addr)
+		}
+	}
+	visits = append(visits, e.visitAll(ctx, more)...)
+	differs := func(v visit) bool { return v.err == nil && !sameVoters(v.members, members) }
+	if slices.ContainsFunc(visits, differs) {
+		return canstop.Unknown(node, "the servers disagree about the voters", false)
+	}
+	q := canstop.Quorum{Membership: *ensemble.NewMembership(members), Current: currentMembers(members, visits)}
+	v := q.Decide(node)
+	if !v.CanStop() {
+		v.Obstacles = append(v.Obstacles, unasked...)
+	}
+	return v
+}
+
+// sameVoters ignores addresses, because a server may call itself 0.0.0.0 in its own list.
+func sameVoters(a, b zoocfg.Members) bool {
+	voters := func(m zoocfg.Members) []zab.Member {
+		return slices.DeleteFunc(ensemble.NewMembership(m).Members, func(s zab.Member) bool { return s.Observer })
+	}
+	return slices.EqualFunc(voters(a), voters(b), func(x, y zab.Member) bool {
+		return x.ID == y.ID && x.Group == y.Group && x.Weight == y.Weight
+	})
+}
+
+// currentMembers returns the members that have served a session. An id that fits several counts for none.
+func currentMembers(members zoocfg.Members, visits []visit) map[int64]bool {
+	byByte := map[byte][]int64{}
+	for _, s := range members.Servers {
+		byByte[byte(s.ID)] = append(byByte[byte(s.ID)], s.ID)
+	}
+	current := map[int64]bool{}
+	for _, v := range visits {
+		if ids := byByte[v.idByte]; v.err == nil && len(ids) == 1 {
+			current[ids[0]] = true
+		}
+	}
+	return current
+}
+
+func (e Ensemble) visitAll(ctx context.Context, addrs []string) []visit {
+	visits := make([]visit, min(len(addrs), maxServers))
+	var calls sync.WaitGroup
+	for i := range visits {
+		v := &visits[i]
+		v.addr = addrs[i]
+		if e.Members != nil {
+			v.members = *e.Members
+		}
+		calls.Go(func() { v.err = e.visit(ctx, v) })
+	}
+	calls.Wait()
+	return visits
+}
+
+func (e Ensemble) visit(ctx context.Context, v *visit) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	session := zkclient.Open(zkclient.Config{
+		Servers: []string{v.addr}, Network: e.Network, Security: e.Security,
+		OnRefused: func([]string) { cancel() },
+	})
+	defer session.Close()
+	err := session.WaitConnected(ctx)
+	if errors.Is(err, context.Canceled) {
+		return errors.New("connection refused")
+	}
+	if err != nil {
+		return err
+	}
+	v.idByte = byte(session.ID() >> 56)
+	err = session.Sync(ctx, "/")
+	if e.Members != nil && zkclient.CodeOf(err) == jute.SessionClosedRequireSASLAuth {
+		return nil // The session has been opened all the same.
+	}
+	if err != nil || e.Members != nil {
+		return err
+	}
+	text, _, err := session.Get(ctx, "/zookeeper/config", false)
+	if err == nil && len(text) > 0 {
+		v.members, err = zoocfg.ParseMembers(string(text))
+	}
+	return err
+}
