@@ -103,6 +103,7 @@ func parse(path, text string, overrides []string) (*Server, Warnings, error) {
 	}
 	l.zooKeeper = isZooKeeperMode(l.values)
 	l.readValues(entries)
+	schema.LocateStores(path, l.values)
 	if len(l.errs) == 0 {
 		l.checkValues()
 	}

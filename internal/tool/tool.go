@@ -18,6 +18,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/dump"
 	"github.com/kalda/kalda/internal/tool/groups"
 	"github.com/kalda/kalda/internal/tool/kafkazk"
+	"github.com/kalda/kalda/internal/tool/inittool"
 	"github.com/kalda/kalda/internal/tool/kubernetes"
 	"github.com/kalda/kalda/internal/tool/metashell"
 	"github.com/kalda/kalda/internal/tool/migrate"
@@ -157,6 +158,7 @@ func serverTools() []Tool {
 		{"dev", "start Kafka and ZooKeeper in one process; --nodes 3 runs three of each", daemon.Dev},
 		{"container", "start a server from the KAFKA_* or ZOO_* variables of Apache's Docker images", container.Run},
 		{"kubernetes", "start a server or prepare an upgrade in a pod of the Helm chart", kubernetes.Run},
+		{"init", "write the settings and certificates of a secured cluster, and renew them", inittool.Run},
 		{"kafka-storage", "format log directories and show their state", storagetool.Storage},
 		{
 			"kafka-server-start", "start a node, as Apache's script does (-daemon puts it in the background)",

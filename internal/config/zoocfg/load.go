@@ -95,6 +95,7 @@ func build(path string, list []textfile.Property, jvmFlags string) (*Config, []s
 	for _, p := range list {
 		l.addEntry(p)
 	}
+	schema.LocateStores(path, l.values)
 	l.addFlags(jvmFlags)
 	for _, step := range []func(){
 		l.checkValues, l.deriveDirs, l.deriveTimeouts, l.deriveMembers, l.deriveMode, l.deriveIdentity,

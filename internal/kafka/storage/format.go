@@ -93,6 +93,8 @@ type Options struct {
 	Standalone           bool   // -s
 	NoInitialControllers bool   // -N
 	InitialControllers   string // -I
+
+	ACLs []record.AccessControlEntry // created with the cluster
 }
 
 // Format formats the directories that are not formatted yet, and reports its progress to out. Its errors are
@@ -267,6 +269,9 @@ func (o *Options) plan() (*formatPlan, error) {
 		}
 		p.records = append(p.records, record.AppendMetadata(nil, cred, 0))
 		p.scram = append(p.scram, describeScram(cred))
+	}
+	for i := range o.ACLs {
+		p.records = append(p.records, record.AppendMetadata(nil, &o.ACLs[i], 0))
 	}
 	return p, nil
 }

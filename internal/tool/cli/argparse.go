@@ -19,6 +19,8 @@ type Command struct {
 	Spec     *opt.Spec
 	Required []string // the names of the options that must be given
 	Run      func(*Env, *opt.Options) int
+	// Implied, if set, reports whether a required option follows from the others.
+	Implied func(o *opt.Options, name string) bool
 }
 
 // RunSubcommands runs the subcommand that args name, and returns its exit code. The options in global may
@@ -127,7 +129,8 @@ func (env *Env) runCommand(c *Command, global *opt.Spec, before, after []string)
 		return failWithUsage(fmt.Sprintf("unrecognized arguments: '%s'", strings.Join(o.Positional, " ")))
 	}
 	for _, name := range c.Required {
-		if !o.Has(name) {
+		implied := c.Implied != nil && c.Implied(o, name)
+		if !o.Has(name) && !implied {
 			return failWithUsage(fmt.Sprintf("argument %s is required", spec.DisplayName(name)))
 		}
 	}

@@ -33,14 +33,14 @@ func Storage(env *cli.Env, args []string) int {
 		},
 		{Name: "format", Spec: &opt.Spec{About: "Format the Kafka log directories on this node.", Flags: []opt.Flag{
 			config,
-			opt.Value("cluster-id", "id", "The cluster id, which is the same on all nodes. The random-uuid command generates one.").WithShort("t"),
+			opt.Value("cluster-id", "id", "The cluster id, which is the same on all nodes. The random-uuid command generates one. A file from kalda init needs none.").WithShort("t"),
 			opt.Values("add-scram", "credential", "A SCRAM user to create with the cluster, such as 'SCRAM-SHA-256=[name=alice,password=secret]'; repeatable.").WithShort("S"),
 			{Name: "ignore-formatted", Short: "g", Help: "Skip directories that are already formatted."},
 			release, feature,
 			{Name: "standalone", Short: "s", Help: "Make this controller the only voter of a new dynamic quorum. More voters can be added later."},
 			{Name: "no-initial-controllers", Short: "N", Help: "Format a node that joins an existing dynamic quorum."},
 			opt.Value("initial-controllers", "id@host:port:dir,...", "The initial voters of a new dynamic quorum. dir is a directory id, which the random-uuid command generates. Pass the same list when you format each of these voters.").WithShort("I"),
-		}}, Required: []string{"cluster-id", "config"}, Run: storageFormat},
+		}}, Required: []string{"cluster-id", "config"}, Implied: isPrepared, Run: storageFormat},
 		{
 			Name: "version-mapping", Spec: &opt.Spec{
 				About: "Show the features that belong to a release.",
@@ -109,13 +109,18 @@ func storageFormat(env *cli.Env, o *opt.Options) int {
 		err = fmt.Errorf("Only one of --standalone, --no-initial-controllers and --initial-controllers can be given.")
 	}
 	if err == nil {
-		err = storage.Format(vfs.OS(), &storage.Options{
+		options := &storage.Options{
 			Node: n, ClusterID: o.ValueOr("cluster-id", ""), IgnoreFormatted: o.Has("ignore-formatted"),
 			Release: o.ValueOr("release-version", ""), Features: o.AllValues("feature"),
 			Scram:      o.AllValues("add-scram"),
 			Standalone: o.Has("standalone"), NoInitialControllers: o.Has("no-initial-controllers"),
 			InitialControllers: o.ValueOr("initial-controllers", ""),
-		}, env.Out)
+		}
+		if o.Has("cluster-id") {
+			err = storage.Format(vfs.OS(), options, env.Out)
+		} else {
+			err = formatPrepared(o.ValueOr("config", ""), options, env.Out)
+		}
 	}
 	if err != nil {
 		fmt.Fprintln(env.Err, err)

@@ -1,0 +1,46 @@
+package setup
+
+import (
+	"errors"
+	"time"
+)
+
+// FoundingPeriod is how long after `kalda init` the first voters can be formatted as founders.
+const FoundingPeriod = 7 * 24 * time.Hour
+
+// Founding is what the first voters need to create the quorum. Each has it in a file that its format deletes.
+type Founding struct {
+	Created time.Time `json:"created"`
+	Voters  []string  `json:"voters"` // as in --initial-controllers
+	Users   []string  `json:"users"`  // as in --add-scram
+}
+
+// FormatFacts is what a node knows when it is formatted.
+type FormatFacts struct {
+	Founding   *Founding // nil if the node's folder has none
+	SoleVoter  bool
+	HasData    bool // One of the node's directories holds a log.
+	HasElected bool // Another controller has seen an election.
+}
+
+// ShouldFound decides whether the node is formatted as a founder. Otherwise it gets a new directory id, and
+// joins the quorum.
+//
+// A founder that is formatted twice would vote again with an empty log, and a majority of such founders would
+// start a second quorum. Deleting the Founding does not rule that out, because the operator may copy the
+// folder again. So any sign that the cluster has run makes the node join. That is also right for a founder
+// that is merely late: an election shows that a majority exists without it.
+func (f FormatFacts) ShouldFound(now time.Time) (bool, error) {
+	joins := f.Founding == nil || f.HasData || f.HasElected
+	switch {
+	case joins && f.SoleVoter:
+		return false, errors.New("this node has been formatted before, and has no other voter to get the " +
+			"metadata from: restore a backup, or make a new cluster with kalda init")
+	case joins:
+		return false, nil
+	case now.Sub(f.Founding.Created) > FoundingPeriod:
+		return false, errors.New("this folder is over a week old, and no other controller reports a quorum: " +
+			"if the cluster has ever run, start its other nodes first; if not, make a new one with kalda init")
+	}
+	return true, nil
+}

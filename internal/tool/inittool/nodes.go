@@ -1,0 +1,168 @@
+package inittool
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/setup"
+	"github.com/kalda/kalda/internal/format/textfile"
+	"github.com/kalda/kalda/internal/tool/storagetool"
+)
+
+func (c *change) configName() string {
+	if c.Cluster.ZooKeeper {
+		return "zoo.cfg"
+	}
+	return "server.properties"
+}
+
+func (c *change) configFile(n setup.Node) string { return n.Host + "/" + c.configName() }
+
+// putNode plans a new node's folder, except for its trust stores.
+func (c *change) putNode(n setup.Node, settings setup.File) error {
+	reserved := []string{stateFile, trustFile, adminFile, prometheusFile, authorityDir, clientsDir, dataDir}
+	if slices.Contains(reserved, n.Host) {
+		return fmt.Errorf("%s has another purpose: name that host with its domain", c.path(n.Host))
+	}
+	if c.exists(n.Host) {
+		return fmt.Errorf("%s exists already: move it away first", c.path(n.Host))
+	}
+	values := settings.Values()
+	for _, override := range c.options.AllValues("override") {
+		key, value, ok := strings.Cut(override, "=")
+		key = strings.TrimSpace(key)
+		if !ok || key == "" {
+			return errors.New("--override takes key=value")
+		}
+		if key == "node.id" || key == "process.roles" || key == "controller.quorum.voters" {
+			return fmt.Errorf("--override cannot set %s, because the list of nodes decides it", key)
+		}
+		values[key] = n.Expand(value)
+	}
+	text := settings.WithValues(values).String()
+	c.put(c.configFile(n), text)
+	if c.Cluster.ZooKeeper {
+		c.put(n.Host+"/myid", fmt.Sprintln(n.ID))
+		return c.putNodeKeys(n)
+	}
+	if err := c.checkKafkaFile(n, text); err != nil {
+		return err
+	}
+	c.put(n.Host+"/"+storagetool.ClusterIDFile, c.Cluster.ID+"\n")
+	return c.putNodeKeys(n)
+}
+
+// checkKafkaFile skips a file that refers to config providers, since they resolve only on the node's machine.
+func (c *change) checkKafkaFile(n setup.Node, text string) error {
+	if strings.Contains(text, "${") {
+		return nil
+	}
+	_, warnings, err := config.Parse(c.path(c.configFile(n)), text, nil)
+	for _, w := range warnings {
+		c.sayf("Warning: %s", w)
+	}
+	return err
+}
+
+// putNodeLike plans a node with the operator's edits to the file of model.
+func (c *change) putNodeLike(n, model setup.Node) error {
+	name := c.configFile(model)
+	text, err := c.read(name)
+	if err != nil {
+		return fmt.Errorf("a new node takes its settings from an existing file: %w", err)
+	}
+	edited, err := textfile.Properties([]byte(text))
+	if err != nil {
+		return textfile.InFile(c.path(name), err)
+	}
+	settings, review := c.Cluster.SettingsLike(n, model, edited)
+	c.sayf("%s has the settings of %s. Repeat any change that you made only on the machines.",
+		n.Host, c.path(name))
+	if len(review) > 0 {
+		c.sayf("Warning: you changed %s for %s. Set the right values in %s before you start it.",
+			strings.Join(review, ", "), model.Host, c.path(c.configFile(n)))
+	}
+	return c.putNode(n, settings)
+}
+
+func (c *change) add() error {
+	nodes, err := setup.ParseNodes(c.options.ValueOr("add", ""))
+	if err != nil {
+		return err
+	}
+	if c.Cluster.ZooKeeper && c.options.Has("voter") && len(nodes) > 1 {
+		return errors.New("add one voter at a time, so that the old and the new majority overlap")
+	}
+	for i := range nodes {
+		nodes[i].Voter = c.options.Has("voter")
+	}
+	targets := c.targets()
+	if nodes, err = c.Cluster.Add(nodes); err != nil {
+		return err
+	}
+	if err := c.loadAuthorities(); err != nil {
+		return err
+	}
+	for _, n := range nodes {
+		if err := c.putNodeLike(n, c.Cluster.Nodes[0]); err != nil {
+			return err
+		}
+	}
+	return c.updateMembers(nodes, targets)
+}
+
+func (c *change) replace() error {
+	from, to, moves := strings.Cut(c.options.ValueOr("replace", ""), "=")
+	if !moves {
+		to = from
+	}
+	old, err := setup.ParseNode(from)
+	if err != nil {
+		return err
+	}
+	n, err := setup.ParseNode(to)
+	if err != nil {
+		return err
+	}
+	if n.Host == old.Host && n.Rack != "" {
+		return errors.New("only a new host can have a new rack")
+	}
+	before, targets := slices.Clone(c.Cluster.Nodes), c.targets()
+	if n, err = c.Cluster.Replace(old.Host, n); err != nil {
+		return err
+	}
+	if err := c.loadAuthorities(); err != nil {
+		return err
+	}
+	c.obsolete = append(c.obsolete, old.Host+"/"+storagetool.FoundingFile)
+	if n.Host == old.Host {
+		c.reportStart([]setup.Node{n})
+		return c.putNodeKeys(n)
+	}
+	if err := c.putNodeLike(n, before[slices.Index(c.Cluster.Nodes, n)]); err != nil {
+		return err
+	}
+	c.sayf("Never start %s again: %s has its id.", old.Host, n.Host)
+	return c.updateMembers([]setup.Node{n}, targets)
+}
+
+// updateMembers updates the files that list nodes.
+func (c *change) updateMembers(added []setup.Node, previousTargets string) error {
+	for _, n := range c.Cluster.Nodes {
+		if err := c.update(c.configFile(n), c.Cluster.Membership()); err != nil {
+			return err
+		}
+	}
+	c.reportStart(added)
+	switch {
+	case c.Cluster.ZooKeeper:
+		c.sayf("Copy each other server's zoo.cfg too, and restart them one at a time, the leader last.")
+	case added[0].Voter:
+		c.sayf("Copy each other node's server.properties too, which lists the voters. They need no restart.")
+	}
+	c.updateTargets(previousTargets)
+	return c.putTrust()
+}
