@@ -95,7 +95,6 @@ func build(path string, list []textfile.Property, jvmFlags string) (*Config, []s
 	for _, p := range list {
 		l.addEntry(p)
 	}
-	schema.LocateStores(path, l.values)
 	l.addFlags(jvmFlags)
 	for _, step := range []func(){
 		l.checkValues, l.deriveDirs, l.deriveTimeouts, l.deriveMembers, l.deriveMode, l.deriveIdentity,
@@ -106,6 +105,7 @@ func build(path string, list []textfile.Property, jvmFlags string) (*Config, []s
 			return nil, nil, errors.Join(l.errs...)
 		}
 	}
+	schema.LocateStores(path, l.values)
 	return l.Config, l.warnings, nil
 }
 

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"regexp"
 	"strconv"
 	"strings"
 
@@ -25,17 +24,30 @@ const (
 )
 
 const (
-	maxHostLength = 253
-	hostLabel     = `[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?`
+	maxHostLength  = 253
+	maxLabelLength = 63
+	maxNameLength  = 64
+	alphanumeric   = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 )
 
-var (
-	hostName  = regexp.MustCompile(`^` + hostLabel + `(\.` + hostLabel + `)*$`)
-	plainName = regexp.MustCompile(`^\w[\w.-]{0,63}$`)
-)
+func consistsOf(text, characters string) bool {
+	return text != "" && strings.Trim(text, characters) == ""
+}
 
 // IsPlainName reports whether a name needs no escaping in a file name, a setting or a certificate's subject.
-func IsPlainName(name string) bool { return plainName.MatchString(name) }
+func IsPlainName(name string) bool {
+	return len(name) <= maxNameLength && consistsOf(name, alphanumeric+"_.-")
+}
+
+func isHostName(name string) bool {
+	for label := range strings.SplitSeq(name, ".") {
+		hyphenAtEdge := strings.Trim(label, "-") != label
+		if hyphenAtEdge || len(label) > maxLabelLength || !consistsOf(label, alphanumeric+"-") {
+			return false
+		}
+	}
+	return len(name) <= maxHostLength && !consistsOf(name, "0123456789.")
+}
 
 // ParseNodes parses a list of HOST or HOST@RACK, separated by commas.
 func ParseNodes(list string) ([]Node, error) {
@@ -73,8 +85,7 @@ func parseHost(text string) (string, error) {
 		return ip.String(), nil
 	}
 	name := strings.ToLower(strings.TrimSuffix(text, "."))
-	onlyNumbers := strings.Trim(name, "0123456789.") == ""
-	if onlyNumbers || len(name) > maxHostLength || !hostName.MatchString(name) {
+	if !isHostName(name) {
 		return "", fmt.Errorf("%q is not an IP address or a host name of letters, digits, hyphens and dots, "+
 			"without a port", text)
 	}

@@ -192,6 +192,9 @@ func (c *change) renewAuthority() error {
 	if err := c.Rotation.Take(step); err != nil {
 		return err
 	}
+	if step != setup.StepTrust && c.options.Has("ca-cert") {
+		return errors.New("the step trust has chosen the new authority: leave out --ca-cert")
+	}
 	switch step {
 	case setup.StepTrust:
 		if !c.exists(clients.file(c.Rotation.Signing, "key")) && !c.options.Has("ca-cert") {

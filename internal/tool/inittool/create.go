@@ -131,7 +131,8 @@ func (c *change) putZooKeeperLogins() error {
 	if err != nil {
 		return err
 	}
-	admin := setup.ZooKeeperClient(filepath.Join(root, clientFile(setup.AdminUser)), filepath.Join(root, trustFile))
+	key := filepath.Join(root, clientFile(setup.AdminUser))
+	admin := setup.ZooKeeperClient(key, filepath.Join(root, trustFile))
 	c.put(adminFile, admin.String())
 	c.putPrometheusJob("zookeeper",
 		fmt.Sprintf("      cert_file: %s\n      key_file: %[1]s", clientFile(setup.MonitorUser)))

@@ -12,7 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
-const about = `Writes the settings, certificates and logins of a secured cluster into DIR, with a folder for each machine.
+const about = `Writes the settings, certificates and logins of a secured cluster into DIR.
 Keep DIR private: you need it to add or replace nodes, and to renew the certificates.
 Usage: kalda init DIR --nodes HOST,HOST,HOST [options]
        kalda init DIR --add HOST | --replace HOST | --renew | --renew-authority STEP | --client NAME`

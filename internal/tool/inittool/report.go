@@ -42,7 +42,7 @@ func (c *change) reportUse() {
 	} else {
 		c.sayf("  kalda doctor --bootstrap-server %s --command-config %s", address, admin)
 	}
-	c.sayf("The web console is at https://%s, with the login in %s.", c.Cluster.HTTPAddresses()[0], admin)
+	c.sayf("The web console is at https://%s. Log in as %s does.", c.Cluster.HTTPAddresses()[0], admin)
 	c.reportExpiry()
 	c.sayf("Keep %s private, and back it up. Give each machine only its own folder.", c.root)
 }

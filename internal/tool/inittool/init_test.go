@@ -1,0 +1,187 @@
+package inittool
+
+import (
+	"crypto/x509"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kalda/kalda/internal/config/zoocfg"
+	"github.com/kalda/kalda/internal/disk/sidefile"
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/security/authority"
+	"github.com/kalda/kalda/internal/security/certs"
+	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/storagetool"
+	"github.com/kalda/kalda/internal/transport/porttest"
+)
+
+func run(t *testing.T, tool func(*cli.Env, []string) int, line string, wantCode int) string {
+	t.Helper()
+	var out strings.Builder
+	env := &cli.Env{Out: &out, Err: &out, Getenv: func(string) string { return "" }}
+	if code := tool(env, strings.Fields(line)); code != wantCode {
+		t.Fatalf("%s: exit code %d\n%s", line, code, &out)
+	}
+	return out.String()
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func content(t *testing.T, path string) string {
+	t.Helper()
+	data, err := os.ReadFile(path)
+	check(t, err)
+	return string(data)
+}
+
+// accepts reports whether a trust store accepts a key store's certificate as a client's.
+func accepts(t *testing.T, trustStore, keyStore string) bool {
+	t.Helper()
+	chain, err := certs.Store{Path: keyStore}.Trusted()
+	check(t, err)
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM([]byte(content(t, trustStore)))
+	usages := []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
+	_, err = chain[0].Verify(x509.VerifyOptions{Roots: roots, KeyUsages: usages})
+	return err == nil
+}
+
+func TestBadInputWritesNothing(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for line, want := range map[string]string{
+		"--nodes a,b,authority":                    "another purpose",
+		"--nodes 127.0.0.1,127.0.0.2,::1 --data d": "{host}",
+		"--nodes a --override num.partitions=many": "num.partitions",
+		"--nodes a --ca-cert x":                    "--ca-key",
+		"--nodes a --days 0":                       "--days",
+		"--nodes a --renew":                        "cannot be combined",
+		"--renew":                                  "must be a folder",
+	} {
+		if got := run(t, Run, "c "+line, 1); !strings.Contains(got, want) {
+			t.Errorf("%s: %s", line, got)
+		}
+		if _, err := os.Stat("c"); err == nil {
+			t.Fatalf("%s wrote files", line)
+		}
+	}
+}
+
+func TestOwnAuthority(t *testing.T) {
+	t.Chdir(t.TempDir())
+	company, err := authority.New("company", time.Now())
+	check(t, err)
+	key, err := company.Key()
+	check(t, err)
+	check(t, os.WriteFile("company.pem", append(company.Certificates(), key...), 0o600))
+	run(t, Run, "c --nodes a,b,c --ca-cert company.pem --ca-key company.pem", 0)
+	if !accepts(t, "company.pem", "c/a/tls/server-1.pem") {
+		t.Error("the company's clients refuse a node")
+	}
+	if accepts(t, "c/b/tls/peers-ca.crt", "c/a/tls/server-1.pem") {
+		t.Error("a certificate of the company passes as a node's")
+	}
+	check(t, filepath.Walk("c", func(path string, info fs.FileInfo, err error) error {
+		if err != nil || info.IsDir() {
+			return err
+		}
+		public := info.Mode()&0o077 != 0 && runtime.GOOS != "windows"
+		if public && filepath.Ext(path) != ".crt" || strings.Contains(content(t, path), string(key)) {
+			t.Errorf("%s reveals a secret", path)
+		}
+		return nil
+	}))
+	run(t, Run, "c --nodes a,b,c", 1)
+	run(t, Run, "c --renew", 1)
+	run(t, Run, "c --renew --ca-key c/authority/peers-1.key", 1)
+	run(t, Run, "c --renew --ca-key company.pem", 0)
+}
+
+func TestNodesOneRotationStepApartAcceptEachOther(t *testing.T) {
+	t.Chdir(t.TempDir())
+	run(t, Run, "c --nodes a,b,c", 0)
+	for _, step := range []string{"trust", "sign", "retire"} {
+		before := "before-" + step
+		check(t, os.CopyFS(before, os.DirFS("c/a/tls")))
+		run(t, Run, "c --renew-authority "+step, 0)
+		for trust, key := range map[string]string{"/ca.crt": "/server-1.pem", "/peers-ca.crt": "/peer-1.pem"} {
+			if !accepts(t, before+trust, "c/a/tls"+key) || !accepts(t, "c/a/tls"+trust, before+key) {
+				t.Errorf("%s: %s is refused", step, key)
+			}
+		}
+	}
+	if accepts(t, "c/a/tls/peers-ca.crt", "before-trust/peer-1.pem") {
+		t.Error("the retired authority is still trusted")
+	}
+}
+
+func TestAddAndReplace(t *testing.T) {
+	t.Chdir(t.TempDir())
+	run(t, Run, "c --nodes a,b,c --override log.retention.ms=-1", 0)
+	run(t, Run, "c --add d", 0)
+	run(t, Run, "c --add d", 1)
+	run(t, Run, "c --replace b=e", 0)
+	run(t, Run, "c --replace a", 0)
+	for file, want := range map[string]string{
+		"d/server.properties": "log.retention.ms=-1\n",
+		"e/server.properties": "node.id=2\n",
+		"a/server.properties": "=a:9093,e:9093,c:9093\n",
+		adminFile:             "=a:9092,e:9092,c:9092,d:9092\n",
+		prometheusFile:        `["a:9404", "e:9404", "c:9404", "d:9404"]`,
+	} {
+		if got := content(t, "c/"+file); !strings.Contains(got, want) {
+			t.Errorf("%s lacks %s:\n%s", file, want, got)
+		}
+	}
+	if founders, _ := filepath.Glob("c/*/founding.json"); len(founders) != 1 {
+		t.Errorf("founders: %v", founders)
+	}
+}
+
+func TestOnlyTheFirstFormatFounds(t *testing.T) {
+	t.Chdir(t.TempDir())
+	silent := "controller.quorum.bootstrap.servers=" + porttest.Addr(t) + "," + porttest.Addr(t)
+	run(t, Run, "c --nodes 127.0.0.1,127.0.0.2,127.0.0.3 --override "+silent, 0)
+	check(t, os.Rename("c/127.0.0.1", "moved"))
+	founding := content(t, "moved/founding.json")
+	const format = "format -c moved/server.properties"
+	run(t, storagetool.Storage, format+" --release-version wrong", 1)
+	for _, founds := range []bool{true, false} {
+		run(t, storagetool.Storage, format, 0)
+		run(t, storagetool.Storage, format, 1)
+		run(t, storagetool.Storage, format+" --ignore-formatted", 0)
+		p, err := sidefile.LoadProperties(vfs.OS(), "c/data/127.0.0.1/metadata")
+		check(t, err)
+		if got := strings.Contains(founding, p.DirectoryID); got != founds {
+			t.Errorf("has a founder's directory id: %v, want %v", got, founds)
+		}
+		check(t, os.RemoveAll("c/data"))
+	}
+}
+
+func TestEnsemble(t *testing.T) {
+	t.Chdir(t.TempDir())
+	run(t, Run, "c --zookeeper --nodes 127.0.0.1,127.0.0.2,127.0.0.3", 0)
+	run(t, Run, "c --add 127.0.0.4", 0)
+	run(t, Run, "c --client shop", 0)
+	run(t, Run, "c --client shop", 1)
+	check(t, writeFile("c/data/127.0.0.4/zookeeper/myid", content(t, "c/127.0.0.4/myid")))
+	cfg, warnings, err := zoocfg.Load("c/127.0.0.4/zoo.cfg", "")
+	check(t, err)
+	if !cfg.Observer || len(warnings) > 0 {
+		t.Errorf("observer: %v, warnings: %v", cfg.Observer, warnings)
+	}
+	const client = "c/clients/shop.pem"
+	if !accepts(t, "c/ca.crt", client) || accepts(t, "c/127.0.0.4/tls/peers-ca.crt", client) {
+		t.Error("a client must be trusted as a client only")
+	}
+}
