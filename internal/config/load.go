@@ -36,7 +36,11 @@ func Load(path string, overrides []string) (*Server, Warnings, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	return parse(path, string(text), overrides)
+	s, warnings, err := parse(path, string(text), overrides)
+	if err == nil {
+		s.file = newLoadedFile(path, text, overrides)
+	}
+	return s, warnings, err
 }
 
 // Parse is Load for the text of a file.

@@ -32,6 +32,7 @@ type HostPort struct {
 // Server is one node's static configuration. It is immutable.
 type Server struct {
 	Scope
+	file *loadedFile // nil unless Reread can read it
 
 	Path       string // of the file; empty for BuiltIn
 	NodeID     int32

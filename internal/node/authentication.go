@@ -3,9 +3,12 @@ package node
 import (
 	"context"
 	"fmt"
+	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/kafka/authn"
 	"github.com/kalda/kalda/internal/kafka/wire"
 	"github.com/kalda/kalda/internal/obs"
@@ -13,11 +16,24 @@ import (
 
 // loadSecurity runs before any socket is bound.
 func (n *Node) loadSecurity(ctx context.Context) (err error) {
-	n.security, err = authn.NewNode(ctx, authn.NodeConfig{
-		Server: n.cfg, Dynamic: n.dynamic(), Properties: n.properties, Image: n.source.newestImage,
-		Network: n.network, Log: n.logs.Named("security"), ControllerLogins: n.controllerLogins,
-	})
+	n.security, err = authn.NewNode(ctx, n.securityConfig(n.cfg, n.logs.Named("security")))
 	return err
+}
+
+func (n *Node) securityConfig(c *config.Server, log *slog.Logger) authn.NodeConfig {
+	return authn.NodeConfig{
+		Server: c, Dynamic: n.dynamic(), Properties: n.properties, Image: n.source.newestImage,
+		Network: n.network, Log: log, ControllerLogins: n.controllerLogins, HasPeers: n.hasPeers,
+		IsNodeUser: func(name string) bool { return n.isNodeUser(c, name) },
+	}
+}
+
+// hasPeers reports whether the cluster has another node.
+func (n *Node) hasPeers() bool {
+	img := n.image.Load()
+	brokers, controllers := slices.Collect(img.Brokers()), slices.Collect(img.Controllers())
+	hasOneRole := n.cfg.ZooKeeper == nil && n.cfg.Broker != n.cfg.Controller
+	return hasOneRole || len(n.cfg.Voters) > 1 || len(brokers) > 1 || len(controllers) > 1
 }
 
 func (n *kraftNode) controllerNetwork() *authn.Client {
@@ -43,6 +59,7 @@ func (n *Node) reloadSecretFiles() {
 			n.log.Error("cannot reload credentials from their files; keeping the previous ones", "error", err)
 		}
 		previous = err
+		n.vitals.restart.secretsErr.Store(&err)
 	}
 }
 

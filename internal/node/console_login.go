@@ -5,7 +5,6 @@ import (
 	"crypto/x509"
 	"fmt"
 	"net/netip"
-	"time"
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/config/setting"
@@ -42,7 +41,7 @@ func (n *Node) loadHTTPAccess() (httpAccess, error) {
 		return httpAccess{}, fmt.Errorf("kalda.http.ssl.enable: %w", err)
 	}
 	n.reg.Func(obs.CertificateExpiry, func() float64 { return float64(stores.Leaf().NotAfter.Unix()) }, "http")
-	n.vitals.httpsExpiry = func() time.Time { return stores.Leaf().NotAfter }
+	n.vitals.httpsStores = stores
 	if https.CertificateUser != nil {
 		gate.Anonymous = nil
 		gate.Certificate = func(c *x509.Certificate, client netip.Addr) *access.User {

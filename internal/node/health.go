@@ -96,7 +96,7 @@ func (n *Node) describeCluster(callsBrokers bool) *health.Cluster {
 	c.Mirrors = health.MirrorsIn(img, img.Topics())
 	brokers := slices.Collect(img.Brokers())
 	for _, registered := range brokers {
-		b := &health.Broker{ID: registered.ID, Fenced: registered.Fenced}
+		b := &health.Broker{ID: registered.ID, Rack: registered.Rack, Fenced: registered.Fenced}
 		c.Brokers = append(c.Brokers, b)
 		e, err := n.endpointToCall(registered)
 		switch {

@@ -34,18 +34,33 @@ func (n *Node) answerAsBroker(user authorizer.Session, request, response *kmsg.T
 		if q.Diagnostics {
 			n.addDiagnostics(&a, user)
 		}
-		return a
+		return visibleTo(user, a)
 	})
 }
 
 // answerAsController answers montag.Health without the control plane and the diagnostics.
-func (n *Node) answerAsController(request, response *kmsg.Tags) (asked bool) {
+func (n *Node) answerAsController(user authorizer.Session, request, response *kmsg.Tags) (asked bool) {
 	return healthquery.Respond(request, response, func(q healthquery.Question) healthquery.Answer {
 		if q.CallBack != nil {
 			return n.answerCallBack(q.CallBack)
 		}
-		return healthquery.Answer{Report: n.report()}
+		return visibleTo(user, healthquery.Answer{Report: n.report()})
 	})
+}
+
+// visibleTo removes the nodes' settings from an answer, unless the user may read them or is a node.
+func visibleTo(user authorizer.Session, a healthquery.Answer) healthquery.Answer {
+	may := func(op acl.Operation) bool { return user.Allows(op, acl.Cluster, acl.ClusterName) }
+	if may(acl.DescribeConfigs) || may(acl.ClusterAction) {
+		return a
+	}
+	a.Report.WithholdSettings()
+	for _, c := range a.Controllers {
+		if c.Report != nil {
+			c.Report.WithholdSettings()
+		}
+	}
+	return a
 }
 
 func (n *Node) addDiagnostics(a *healthquery.Answer, user authorizer.Session) {

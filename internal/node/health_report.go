@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/health"
@@ -16,6 +17,8 @@ import (
 	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/security/certs"
+	"github.com/kalda/kalda/internal/web/healthquery"
 )
 
 // A node must be able to describe itself while its disk hangs. So nothing in this file waits for a replica's
@@ -29,7 +32,8 @@ type vitals struct {
 
 	listingGroups atomic.Bool // A coordinator that is stuck gets no second request.
 	openFiles     obs.OpenFiles
-	httpsExpiry   func() time.Time // nil without HTTPS
+	httpsStores   *certs.Provider // nil without HTTPS
+	restart       restartCheck
 }
 
 func (v *vitals) track(update func(t *health.Tracker, now time.Time)) {
@@ -125,6 +129,8 @@ func (n *Node) report() *health.Report {
 	r := &health.Report{
 		ID: int64(n.cfg.NodeID), HasMetadata: n.source.checkACLs() == nil,
 		SyncsWrites: n.cfg.String(setting.KaldaDurability) == "sync",
+		Settings:    healthquery.SettingsOf(n.cfg, n.dynamic()),
+		Rack:        n.cfg.String(setting.BrokerRack), IsController: n.cfg.Controller,
 	}
 	if err := n.Ready(); err != nil {
 		r.NotReady = err.Error()
@@ -134,6 +140,7 @@ func (n *Node) report() *health.Report {
 	r.MaxConnections = min(n.conns.max.Load(), int64(n.descriptors.forConnections()))
 	r.OldClients = oldClients{n}.report()
 	n.reportCertificates(r)
+	n.reportRestart(r)
 	if n.broker != nil {
 		n.reportLogDirs(r)
 		n.reportDamage(r)
@@ -150,17 +157,16 @@ func (n *Node) report() *health.Report {
 }
 
 func (n *Node) reportCertificates(r *health.Report) {
-	add := func(listener string, expiry time.Time) {
-		r.Certificates = append(r.Certificates,
-			health.Certificate{Listener: listener, ValidFor: time.Until(expiry)})
+	for listener, stores := range n.security.Stores() {
+		healthquery.ReportStores(r, listener, stores)
 	}
-	for _, l := range n.Listeners() {
-		if c := n.security.Certificate(l.Name); c != nil {
-			add(l.Name, c.NotAfter)
-		}
-	}
-	if n.vitals.httpsExpiry != nil {
-		add("http", n.vitals.httpsExpiry())
+	// A certificate that the node only dials with may be one that nobody asks for.
+	r.Certificates = slices.DeleteFunc(r.Certificates, func(c health.Certificate) bool {
+		_, isBound := config.FindListener(n.Listeners(), c.Listener)
+		return !isBound
+	})
+	if n.vitals.httpsStores != nil {
+		healthquery.ReportStores(r, "http", n.vitals.httpsStores)
 	}
 }
 

@@ -307,6 +307,31 @@ groups:
           summary: "Only some brokers of {{ $labels.job }} have kalda.durability=sync."
           runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#durability-mixed
 
+      # The next three wait long enough for a planned change to end.
+      - alert: KafkaSettingsDiffer
+        expr: max by (job) (kalda_health_finding{finding="settings-differ"}) > 0
+        for: 2h
+        labels: {severity: warning}
+        annotations:
+          summary: "The nodes of {{ $labels.job }} disagree on a setting."
+          runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#settings-differ
+
+      - alert: KaldaSinglePointOfFailure
+        expr: max by (job) (kalda_health_finding{finding="single-point-of-failure"}) > 0
+        for: 2h
+        labels: {severity: warning}
+        annotations:
+          summary: "The loss of one node or rack would stop a part of {{ $labels.job }}."
+          runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#single-point-of-failure
+
+      - alert: KaldaRestartWouldFail
+        expr: max by (job) (kalda_health_finding{finding="restart-would-fail"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "A node of {{ $labels.job }} would not work after a restart."
+          runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#restart-would-fail
+
       - alert: KafkaOldRequestVersions
         expr: max by (job) (kalda_health_finding{finding="old-request-versions"}) > 0
         for: 30m

@@ -412,6 +412,48 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: kalda_health_finding{job="k",instance="n1",finding="settings-differ",severity="warning"}
+        values: 1x120
+    alert_rule_test:
+      - {alertname: KafkaSettingsDiffer, eval_time: 119m, exp_alerts: []}
+      - alertname: KafkaSettingsDiffer
+        eval_time: 120m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: k}
+            exp_annotations:
+              summary: "The nodes of k disagree on a setting."
+              runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#settings-differ
+
+  - interval: 1m
+    input_series:
+      - series: kalda_health_finding{job="k",instance="n1",finding="single-point-of-failure",severity="warning"}
+        values: 1x120
+    alert_rule_test:
+      - {alertname: KaldaSinglePointOfFailure, eval_time: 119m, exp_alerts: []}
+      - alertname: KaldaSinglePointOfFailure
+        eval_time: 120m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: k}
+            exp_annotations:
+              summary: "The loss of one node or rack would stop a part of k."
+              runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#single-point-of-failure
+
+  - interval: 1m
+    input_series:
+      - series: kalda_health_finding{job="k",instance="n1",finding="restart-would-fail",severity="warning"}
+        values: 1x15
+    alert_rule_test:
+      - {alertname: KaldaRestartWouldFail, eval_time: 14m, exp_alerts: []}
+      - alertname: KaldaRestartWouldFail
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: k}
+            exp_annotations:
+              summary: "A node of k would not work after a restart."
+              runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#restart-would-fail
+
+  - interval: 1m
+    input_series:
       - series: kalda_health_finding{job="k",instance="n1",finding="old-request-versions",severity="info"}
         values: _x20 1x40
     alert_rule_test:

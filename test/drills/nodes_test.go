@@ -15,10 +15,12 @@ import (
 
 func deadBroker(d *drill) {
 	victim := d.startKRaft("", combined, broker)[1]
-	d.createTopic("1:2", "min.insync.replicas=2")
-	d.inject(func() { d.must(victim.Kill()) }, health.BrokerDown, "broker 2 is down.*orders-0.*acks=all",
-		health.BrokerUnresponsive)
+	d.inject(func() {
+		d.createTopic("1:2", "min.insync.replicas=2")
+		d.must(victim.Kill())
+	}, health.BrokerDown, "broker 2 is down.*orders-0.*acks=all", health.BrokerUnresponsive, health.SinglePointOfFailure)
 	d.runUnitBlock(victim)
+	d.tool("configs", "--alter", "--topic", topic, "--add-config", "min.insync.replicas=1") // It had no margin.
 }
 
 func pausedBroker(d *drill) {

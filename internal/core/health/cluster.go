@@ -16,6 +16,9 @@ type Cluster struct {
 	Topics  []Topic
 	Mirrors []*Mirror
 
+	CommandConfig string // the observer's client file, for those commands; may be empty
+	File          *File  // to compare with the running nodes; may be nil
+
 	ZooKeeperMode bool
 	Controller    meta.NodeID // in ZooKeeper mode
 	NoController  string      // why no controller seems to be active; empty if one is, or if there is a gap
@@ -33,6 +36,7 @@ type Cluster struct {
 type Broker struct {
 	ID     meta.NodeID
 	Addr   string // as advertised; empty if the observer has no way to call the broker
+	Rack   string
 	Fenced bool
 	// RouteOptional says that the observer calls the broker only to examine it. So a healthy cluster need not
 	// give the observer a route or a login.

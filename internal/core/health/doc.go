@@ -11,6 +11,9 @@
 // dead broker is one finding, however many partitions it takes down. And a missing observation is never taken
 // for a good one: unless another finding explains the gap, it is reported as CheckIncomplete.
 //
+// Some findings are about the margin that is left: nothing has failed, but a restart, a change of leader, one
+// loss or the passing of time would cause a failure. They explain no other finding.
+//
 // To add a finding, give it a name and an effect in names.go, a rule, a heading in docs/runbooks.md, an alert
 // in packaging/prometheus, and a drill in test/drills.
 package health

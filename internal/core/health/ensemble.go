@@ -86,6 +86,7 @@ func (l *findingList) checkEnsemble(e *Ensemble, gaps *gapList) (noQuorum *Findi
 		gaps.add("the ensemble",
 			Gap{Unavailable, "whether the ensemble has more servers", "none of these lists the members"})
 	}
+	l.checkEnsembleSize(e)
 	for _, s := range e.Servers {
 		server := subject{s.ID, "ZooKeeper server " + cmp.Or(s.ID, s.Addr)}
 		fault := noQuorum

@@ -40,6 +40,7 @@ func (c *Cluster) Findings(viewer Viewer) []Finding {
 		Cluster: c, viewer: viewer, reports: c.reportsByNode(),
 		nodeFaults: map[meta.NodeID]*Finding{}, replicaFaults: map[replicaID]*Finding{},
 	}
+	e.hidesSettings = viewer != nil
 	nodes := slices.Sorted(maps.Keys(e.reports))
 
 	// The rules run from causes to symptoms.
@@ -61,6 +62,9 @@ func (c *Cluster) Findings(viewer Viewer) []Finding {
 	}
 	e.checkMirrors()
 	e.checkSettings()
+	e.checkDrift()
+	e.checkHeartbeats()
+	e.checkRedundancy()
 	e.checkMissingTopics()
 	e.checkOldClients()
 	e.checkGaps()
@@ -77,9 +81,15 @@ func TopicFindings(topics []Topic) []Finding {
 func (c *Cluster) reportsByNode() map[meta.NodeID]*Report {
 	reports := map[meta.NodeID]*Report{}
 	add := func(r *Report) {
-		if r != nil {
-			reports[meta.NodeID(r.ID)] = r
+		if r == nil {
+			return
 		}
+		id, merged := meta.NodeID(r.ID), *r
+		// The settings of an older release are known only from the call to it as a broker.
+		if known := reports[id]; known != nil && len(r.Settings) == 0 {
+			merged.Settings = known.Settings
+		}
+		reports[id] = &merged
 	}
 	for _, b := range c.Brokers {
 		add(b.Report)
@@ -123,6 +133,9 @@ func (e *evaluation) subject(id meta.NodeID) subject {
 
 // command returns a tool's command line for this cluster, in backquotes.
 func (e *evaluation) command(tool, arguments string) string {
+	if e.CommandConfig != "" {
+		arguments = "--command-config " + quotedWord(e.CommandConfig) + " " + arguments
+	}
 	line := fmt.Sprintf("kalda %s --bootstrap-server %s %s", tool, shellWord(e.Address, "HOST:PORT"), arguments)
 	return "`" + strings.TrimSpace(line) + "`"
 }

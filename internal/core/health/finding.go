@@ -40,6 +40,8 @@ type Finding struct {
 	// Advisory marks a warning that a healthy cluster can have for good. Scripts go by the doctor's exit code,
 	// so outside strict mode the doctor only remarks on it.
 	Advisory bool
+	// Margin marks a warning about what has not failed yet. It changes the doctor's exit code only on request.
+	Margin bool
 }
 
 // AffectsPartitions reports whether the finding, or a symptom of it, is a state that PartitionState returns.
@@ -71,11 +73,21 @@ func (s subject) finding(name Name, severity Severity, cause, next string) *Find
 }
 
 // findingList collects the findings of one evaluation.
-type findingList struct{ findings []*Finding }
+type findingList struct {
+	findings      []*Finding
+	hidesSettings bool // The reader may not see the nodes' settings.
+}
 
 func (l *findingList) add(f *Finding) *Finding {
 	l.findings = append(l.findings, f)
 	return f
+}
+
+// addMargin adds a warning about the margin that is left.
+func (l *findingList) addMargin(s subject, name Name, cause, next string) *Finding {
+	f := s.finding(name, Warning, cause, next)
+	f.Margin = true
+	return l.add(f)
 }
 
 // addOrFold makes f a symptom of cause, or a finding of its own if cause is nil. It returns the one listed.

@@ -48,6 +48,9 @@ const (
 	InternalTopicUnreplicated Name = "internal-topic-unreplicated"
 	InternalTopicMissing      Name = "internal-topic-missing"
 	DurabilityMixed           Name = "durability-mixed"
+	SettingsDiffer            Name = "settings-differ"
+	SinglePointOfFailure      Name = "single-point-of-failure"
+	RestartWouldFail          Name = "restart-would-fail"
 	OldRequestVersions        Name = "old-request-versions"
 	ZooKeeperQuorumLost       Name = "zookeeper-quorum-lost"
 	ZooKeeperServerDown       Name = "zookeeper-server-down"
@@ -94,6 +97,9 @@ var kinds = map[Name]struct{ category, effect string }{
 	InternalTopicUnreplicated: {"replication", "Some groups or transactions stop whenever a broker is down."},
 	InternalTopicMissing:      {"replication", "The groups, transactions or tiered topics that need it do not work."},
 	DurabilityMixed:           {"replication", "A power loss can lose acknowledged records."},
+	SettingsDiffer:            {"config", "What is kept, accepted or allowed depends on which node leads or answers."},
+	SinglePointOfFailure:      {"replication", "Clients notice nothing yet, but one failure or restart causes an outage."},
+	RestartWouldFail:          {"config", "It serves with what it loaded earlier. After a restart, it would not start, or peers would refuse it."},
 	OldRequestVersions:        {"cluster", "They are served until the cluster is in KRaft mode with metadata.version 4.0 or later."},
 	ZooKeeperQuorumLost:       {"ensemble", "ZooKeeper's clients cannot write. A Kafka cluster on it elects no leaders and creates no topics."},
 	ZooKeeperServerDown:       {"ensemble", "Its clients move to other servers. If it votes, the ensemble tolerates one failure fewer."},

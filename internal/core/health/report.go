@@ -21,6 +21,13 @@ type Report struct {
 	Certificates            []Certificate `json:",omitempty"`
 	OpenFiles, MaxOpenFiles int64         // 0 if unknown
 
+	// The margins.
+	Authorities     []Authority `json:",omitempty"`
+	RestartProblems []string    `json:",omitempty"` // why its files would not start it as a working node
+	Settings        Settings    `json:",omitzero"`  // nil before Kalda 0.5; empty if they are withheld
+	Rack            string      `json:",omitempty"`
+	IsController    bool        `json:",omitempty"` // process.roles includes controller.
+
 	// A Kafka node's.
 	Connections       int64             `json:",omitempty"`
 	MaxConnections    int64             `json:",omitempty"` // by its settings, its memory or its descriptors
@@ -63,6 +70,12 @@ type Disk struct {
 type Certificate struct {
 	Listener string
 	ValidFor time.Duration // negative once it has expired
+}
+
+// Authority is a certificate above a listener's own in its chain, or one in its trust store.
+type Authority struct {
+	Name, Listener string
+	ValidFor       time.Duration
 }
 
 // PartitionID names a partition.

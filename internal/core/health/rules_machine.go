@@ -43,6 +43,8 @@ func (l *findingList) checkMachine(node subject, r *Report) (fault *Finding) {
 			fault = cmp.Or(fault, f)
 		}
 	}
+	l.checkAuthorities(node, r.Authorities)
+	l.checkRestart(node, r.RestartProblems)
 	return cmp.Or(fault, l.checkLimits(node, r))
 }
 
@@ -118,14 +120,34 @@ func (d Disk) spaceAdvice() string {
 		shellWord(d.Path, "DIRECTORY"))
 }
 
-func (c Certificate) finding(node subject) *Finding {
-	severity, state := Info, fmt.Sprintf("expires within %d days", c.ValidFor/day+1)
+// expiry judges a certificate that is valid for less than certificateNotice.
+func expiry(validFor time.Duration) (_ Severity, state string) {
+	state = fmt.Sprintf("expires within %d days", validFor/day+1)
 	switch {
-	case c.ValidFor <= 0:
-		severity, state = Error, "has expired"
-	case c.ValidFor < certificateWarning:
-		severity = Warning
+	case validFor <= 0:
+		return Error, "has expired"
+	case validFor < certificateWarning:
+		return Warning, state
 	}
+	return Info, state
+}
+
+// checkAuthorities reports no error, because nothing may depend on an expired authority any more.
+func (l *findingList) checkAuthorities(node subject, authorities []Authority) {
+	for _, a := range authorities {
+		if a.ValidFor >= certificateNotice {
+			continue
+		}
+		severity, state := expiry(a.ValidFor)
+		f := l.addMargin(node, CertificateExpiring,
+			fmt.Sprintf("certificate %s, in the chain or the trust store of listener %s on %s, %s", a.Name, a.Listener, node, state),
+			"Add its successor to every trust store, renew what it has signed, and then remove it. Check each file with `kalda doctor`.")
+		f.Severity = min(severity, Warning)
+	}
+}
+
+func (c Certificate) finding(node subject) *Finding {
+	severity, state := expiry(c.ValidFor)
 	return node.finding(CertificateExpiring, severity,
 		fmt.Sprintf("the certificate of listener %s on %s %s", c.Listener, node, state),
 		"Replace the key store's file, which needs no restart. Then check it with `kalda doctor` and the node's configuration file.")

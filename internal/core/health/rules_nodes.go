@@ -95,7 +95,8 @@ func (e *evaluation) brokerFault(b *Broker) *Finding {
 	})
 	switch {
 	case b.Fenced:
-		return node.finding(BrokerDown, Warning, fmt.Sprintf("%s is down, or is cut off from the controller", node), startNode)
+		return node.finding(BrokerDown, Warning, fmt.Sprintf("%s is down, or is cut off from the controller", node),
+			startNode+e.heartbeatAdvice())
 	case e.originCannotCall(b): // checkLinks reports that.
 		return nil
 	case b.Contact == WrongAddress:

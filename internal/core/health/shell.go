@@ -12,3 +12,8 @@ func shellWord(name, placeholder string) string {
 	}
 	return name
 }
+
+// quotedWord returns a text of the operator's own as one word of a shell.
+func quotedWord(text string) string {
+	return shellWord(text, "'"+strings.ReplaceAll(text, "'", `'\''`)+"'")
+}

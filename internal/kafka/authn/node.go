@@ -37,6 +37,10 @@ type NodeConfig struct {
 
 	// ControllerLogins, if set, replaces Image for the SCRAM credentials of the controller listeners.
 	ControllerLogins func() *meta.Image
+
+	// These decide whether other nodes would accept a renewed certificate. Both may be nil.
+	HasPeers   func() bool
+	IsNodeUser func(name string) bool // whether the user has ClusterAction
 }
 
 // Node is the security of a server's listeners and of its connections to other nodes.
@@ -155,6 +159,9 @@ func (n *Node) load(ctx context.Context, l *listener, scope config.Scope) (*list
 		s = l.keepClientAuth(s)
 		state.needsCertificate = TLSOptions(s.Scope, l.protocol, nil).ClientAuth == certs.ClientAuthRequired
 		state.tls, err = s.loadTLS(l.protocol)
+	}
+	if state.tls != nil {
+		state.tls.SetUse(func() certs.Use { return n.certificateUse(l, s) })
 	}
 	if err == nil && l.bound {
 		state.server, err = n.server(ctx, s, l, state.tls)
@@ -289,7 +296,7 @@ func (n *Node) Validate(ctx context.Context, scope config.Scope) error {
 				err = fmt.Errorf("nodes with the old and the new key and trust stores would not trust each other: %w", err)
 			}
 		}
-		return err
+		return cmp.Or(err, l.checkSuccessor(next))
 	})
 }
 

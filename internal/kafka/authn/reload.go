@@ -42,7 +42,13 @@ func (n *Node) ReloadFiles(ctx context.Context, dynamic func() config.Dynamic) e
 
 // applyFiles loads what depends on the changed files. The caller holds mu.
 func (n *Node) applyFiles(ctx context.Context, dynamic config.Dynamic) error {
-	errs := []error{n.forChanged(ctx, n.current(), n.cfg.Server.WithResolvedSecrets(dynamic), n.apply)}
+	apply := func(l *listener, next *listenerState) error {
+		if err := l.checkSuccessor(next); err != nil {
+			return err
+		}
+		return n.apply(l, next)
+	}
+	errs := []error{n.forChanged(ctx, n.current(), n.cfg.Server.WithResolvedSecrets(dynamic), apply)}
 	for _, reload := range n.consoleReloads {
 		errs = append(errs, reload(ctx, n.cfg.Server.WithResolvedSecrets(config.Dynamic{})))
 	}

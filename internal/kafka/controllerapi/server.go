@@ -105,7 +105,7 @@ type Server struct {
 	// AlterLoggers changes this node's log levels, and returns the error code and message of the answer.
 	AlterLoggers func(resource *kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool) (int16, *string)
 	// AnswerHealth answers the tagged field montag.Health, and reports whether the request has it.
-	AnswerHealth func(request, response *kmsg.Tags) bool
+	AnswerHealth func(user authorizer.Session, request, response *kmsg.Tags) bool
 }
 
 // Table returns the APIs of a controller listener. extra are those that it shares with a broker's listeners.
@@ -164,7 +164,8 @@ func (s *Server) Handle(req kmsg.Request, from controller.Origin, reply func(kms
 	case code == kerr.None:
 		if q, ok := req.(*kmsg.DescribeQuorumRequest); ok && from.Direct {
 			resp := kmsg.NewPtrDescribeQuorumResponse()
-			if s.AnswerHealth(&q.UnknownTags, &resp.UnknownTags) { // The quorum's loop may hang on its disk.
+			// The quorum's loop may hang on its disk.
+			if s.AnswerHealth(client, &q.UnknownTags, &resp.UnknownTags) {
 				reply(resp)
 				return
 			}

@@ -116,8 +116,7 @@ func (c *Console) report() *health.Report {
 		r.Disks = append(r.Disks, health.Disk{Path: dir, Total: total, Free: free})
 	}
 	admin.EachTLSListener(c.security, func(listener string, t *security.TLS) {
-		validFor := time.Until(t.Certificate().NotAfter)
-		r.Certificates = append(r.Certificates, health.Certificate{Listener: listener, ValidFor: validFor})
+		healthquery.ReportStores(r, listener, t.Stores())
 	})
 	c.vitals.mu.Lock()
 	defer c.vitals.mu.Unlock()

@@ -44,11 +44,12 @@ const reloadInterval = time.Second
 // Provider supplies TLS configurations from stores that may change. A handshake checks the files first, so a
 // Provider needs no goroutine. Established connections keep what they negotiated.
 type Provider struct {
-	current atomic.Pointer[material]
+	current   atomic.Pointer[material]
+	use       atomic.Pointer[func() Use]
+	reloadErr atomic.Pointer[error] // nil while the files are in use
 
-	mu        sync.Mutex // serializes loading
-	checked   time.Time
-	lastError string // of a failed reload, so that it is logged once
+	mu      sync.Mutex // serializes loading
+	checked time.Time
 }
 
 // material is one immutable load of the stores.
@@ -93,11 +94,15 @@ func (p *Provider) updateLocked(options Options) error {
 		}
 		options.Log.Error("peers will reject this certificate", "error", err)
 	}
+	if err := p.checkSuccessor(m, p.currentUse()); err != nil {
+		p.keepKeys(m)
+		return err
+	}
 	for _, problem := range m.inspectTrustStore(time.Now()) {
 		options.Log.Warn(problem.What, "truststore", options.TrustStore.String())
 	}
 	p.current.Store(m)
-	p.lastError = ""
+	p.reloadErr.Store(nil)
 	return nil
 }
 
@@ -184,13 +189,16 @@ func (p *Provider) refresh() *material {
 	}
 	p.checked = time.Now()
 	o := &m.options
-	if slices.EqualFunc(m.files, statFiles(o), unchanged) {
+	if p.reloadErr.Load() == nil && slices.EqualFunc(m.files, statFiles(o), unchanged) {
 		return m
 	}
-	if err := p.updateLocked(*o); err == nil {
+	err := p.updateLocked(*o)
+	if err == nil {
 		o.Log.Info("reloaded TLS stores", "keystore", o.KeyStore.Path, "truststore", o.TrustStore.Path)
-	} else if err.Error() != p.lastError {
-		p.lastError = err.Error()
+		return p.current.Load()
+	}
+	previous := p.reloadErr.Swap(&err)
+	if previous == nil || (*previous).Error() != err.Error() {
 		o.Log.Error("cannot reload TLS stores; keeping the previous certificates", "error", err)
 	}
 	return p.current.Load()

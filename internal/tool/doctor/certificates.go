@@ -47,21 +47,12 @@ func (x *examination) checkKafkaCertificates(settings config.Scope) {
 }
 
 // listenerHosts returns the host names under which others connect to a listener.
-func (x *examination) listenerHosts(name string) (hosts []string) {
-	for _, v := range x.cfg.Voters {
-		if v.ID == x.cfg.NodeID && slices.Index(x.cfg.ControllerListenerNames, name) == 0 {
-			return hostUnlessWildcard(v.Host)
-		}
+func (x *examination) listenerHosts(name string) []string {
+	machine := ""
+	if !x.isSingleNode() {
+		machine, _ = x.host.Hostname()
 	}
-	for _, l := range slices.Concat(x.cfg.Advertised, x.cfg.AdvertisedControllers) {
-		if hostUnlessWildcard(l.Host) == nil && !x.isSingleNode() {
-			l.Host, _ = x.host.Hostname()
-		}
-		if l.Name == name {
-			hosts = append(hosts, hostUnlessWildcard(l.Host)...)
-		}
-	}
-	return hosts
+	return authn.ListenerHosts(x.cfg, name, machine)
 }
 
 // inspectCertificates reports the problems of one key store and trust store. where names the listener or the

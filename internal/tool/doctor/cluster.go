@@ -39,7 +39,7 @@ func (x *examination) checkCluster(ctx context.Context) {
 				"It may be at a connection limit: max.connections or max.connections.per.ip.")
 		return
 	}
-	c.Address = addr
+	c.Address, c.CommandConfig = addr, x.options.ClientFile
 	brokers := &healthquery.Links{Network: security, Timeout: dialTimeout, ClusterID: c.ID}
 	defer brokers.Close()
 	// A forwarded request may hang, so it has a connection of its own.
@@ -53,6 +53,9 @@ func (x *examination) checkCluster(ctx context.Context) {
 		},
 	}
 	collector.Collect(ctx, c)
+	if x.cfg != nil && x.options.File != "" {
+		c.File = x.fileSettings(ctx, server)
+	}
 	// The check of the configured controllers says more about a lost quorum.
 	isReported := func(f health.Finding) bool {
 		isSame := func(local Finding) bool { return local.Name == string(f.Name) }
@@ -68,6 +71,24 @@ func (x *examination) checkCluster(ctx context.Context) {
 	if x.options.Bundle {
 		x.attachCluster(ctx, c, server, security)
 	}
+}
+
+// fileSettings returns what the local node would run with in this cluster, or nil if that is unknown.
+func (x *examination) fileSettings(ctx context.Context, server kmsg.Requestor) *health.File {
+	defaults, err := healthquery.Settings(ctx, server, kmsg.ConfigResourceTypeBroker, []string{""})
+	if err != nil {
+		gap := health.Gap{Kind: health.Unavailable, What: "the file against the cluster", Why: err.Error()}
+		x.addHealth(gap.Finding(x.options.File))
+		return nil
+	}
+	dynamic := x.dynamicSettings()
+	dynamic.Default = map[string]string{}
+	for _, s := range defaults[""] {
+		if s.Value != nil {
+			dynamic.Default[s.Name] = *s.Value
+		}
+	}
+	return &health.File{Node: meta.NodeID(x.cfg.NodeID), Settings: healthquery.SettingsOf(x.cfg, dynamic)}
 }
 
 // reportNoAddress says what the files of a running server do not show, and which flag checks it.

@@ -20,12 +20,13 @@ const about = `Checks a configuration file and its data directories, or a runnin
 problem with advice on how to fix it. The server may be running or stopped.
 Nothing is changed unless --repair or --accept-loss is given.
 Usage: kalda doctor [server.properties | zoo.cfg] [options]
-Exit code: 0 no warnings or errors, 1 warnings, 2 errors or an invalid command line.`
+Exit code: 0 no warnings or errors, 1 warnings, 2 errors or an invalid command line.
+A warning about a margin, where nothing has failed yet, counts only with --strict.`
 
 func commandSpec() *opt.Spec {
 	return &opt.Spec{About: about, Flags: []opt.Flag{
 		opt.Value("bootstrap-server", "host:port", "Also check the running cluster at this address. Without a file, check only the cluster.").WithShort("b"),
-		opt.Value("command-config", "file", "Client TLS and SASL settings for --bootstrap-server. By default, plaintext is tried first, and then the node's own inter-broker settings."),
+		opt.Value("command-config", "file", "Client TLS and SASL settings for --bootstrap-server. If nothing else is named to check, its bootstrap.servers is the address. By default, plaintext is tried first, and then the node's own inter-broker settings."),
 		opt.Value("zookeeper", "host:port", "Also check the running ZooKeeper ensemble at this client address. Without a file, check only the ensemble."),
 		opt.Value("bundle", "file", "Also write the findings, settings, metrics and stacks to this .tar.gz file. It holds no secrets and no records."),
 		opt.Values("override", "key=value", "Override one property of the file; repeatable."),
@@ -66,6 +67,7 @@ func Command(env *cli.Env, args []string) int {
 		Overrides: o.AllValues("override"), Bootstrap: o.ValueOr("bootstrap-server", ""),
 		Deep: o.Has("deep"), Repair: o.Has("repair"), AcceptLoss: o.Has("accept-loss"),
 		ZooKeeper: o.ValueOr("zookeeper", ""), Bundle: o.Has("bundle"), Strict: env.Strict(),
+		ClientFile: o.ValueOr("command-config", ""),
 	}
 	if len(o.Positional) == 1 {
 		options.File = o.Positional[0]
@@ -74,19 +76,9 @@ func Command(env *cli.Env, args []string) int {
 		fmt.Fprintln(env.Err, err)
 		return 2
 	}
-	hasAddress := options.Bootstrap != "" || options.ZooKeeper != ""
-	options.CheckLocalNode = options.File != "" || !hasAddress || len(options.Overrides) > 0
-	if options.Bootstrap != "" {
-		if _, err := kclient.ParseBootstrapServers(options.Bootstrap); err != nil {
-			fmt.Fprintln(env.Err, err)
-			return 2
-		}
-	}
-	if file := o.ValueOr("command-config", ""); file != "" {
-		if options.Client, err = kclient.LoadProps(env.Err, file); err != nil {
-			fmt.Fprintln(env.Err, err)
-			return 2
-		}
+	if err := options.chooseTargets(env); err != nil {
+		fmt.Fprintln(env.Err, err)
+		return 2
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
@@ -101,6 +93,27 @@ func Command(env *cli.Env, args []string) int {
 		return max(r.ExitCode(), saveBundle(env, r, o.ValueOr("bundle", "")))
 	}
 	return r.ExitCode()
+}
+
+// chooseTargets reads the client's file, and decides what is checked. That file's bootstrap.servers applies
+// only if the command line names nothing else: a node's file may be checked while its cluster is down.
+func (o *Options) chooseTargets(env *cli.Env) (err error) {
+	if o.ClientFile != "" {
+		o.Client, err = kclient.LoadProps(env.Err, o.ClientFile)
+		if err != nil {
+			return err
+		}
+	}
+	namesNode := o.File != "" || len(o.Overrides) > 0
+	needsData := o.Deep || o.Repair || o.AcceptLoss
+	if !namesNode && !needsData && o.ZooKeeper == "" {
+		o.Bootstrap = cmp.Or(o.Bootstrap, o.Client["bootstrap.servers"])
+	}
+	o.CheckLocalNode = namesNode || o.Bootstrap == "" && o.ZooKeeper == ""
+	if o.Bootstrap != "" {
+		_, err = kclient.ParseBootstrapServers(o.Bootstrap)
+	}
+	return err
 }
 
 // saveBundle writes the file, and returns the exit code: 1 if the bundle is incomplete, 2 if there is none.

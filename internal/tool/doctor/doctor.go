@@ -48,6 +48,8 @@ type Finding struct {
 	Symptoms  string `json:"symptoms,omitempty"` // names, separated by commas
 	Runbook   string `json:"runbook,omitempty"`
 	IsSymptom bool   `json:"is_symptom,omitempty"` // Another finding is its cause.
+	// Uncounted marks a warning about a margin, which is left out of the exit code and of the totals.
+	Uncounted bool `json:"uncounted,omitempty"`
 }
 
 // Options say what to examine.
@@ -61,12 +63,14 @@ type Options struct {
 	Deep           bool     // verify every batch of every log
 	Repair         bool     // truncate a metadata log whose damage keeps the node from starting
 	AcceptLoss     bool     // let the node start without the data that is missing now
-	Strict         bool     // advisory warnings count, and an incomplete check has not passed
+	Strict         bool     // all warnings count, and an incomplete check has not passed
 	Host           *Host    // nil for this machine
 
 	// Client holds the client's TLS and SASL properties for Bootstrap. If it is nil, plaintext is tried first,
 	// and then the node's own inter-broker settings.
 	Client map[string]string
+	// ClientFile is the file behind Client, for the commands that findings suggest.
+	ClientFile string
 }
 
 // Report is the result of Run.
@@ -80,11 +84,13 @@ type Report struct {
 	missing     []string     // what the bundle lacks, and why
 }
 
-// Worst returns the highest severity of all findings.
+// Worst returns the highest severity of the findings that count.
 func (r *Report) Worst() Severity {
 	worst := Info
 	for i := range r.Findings {
-		worst = max(worst, r.Findings[i].Severity)
+		if !r.Findings[i].Uncounted {
+			worst = max(worst, r.Findings[i].Severity)
+		}
 	}
 	return worst
 }
@@ -94,7 +100,7 @@ func (r *Report) ExitCode() int { return int(r.Worst()) }
 
 func (r *Report) count(s Severity) (n int) {
 	for _, f := range slices.Concat(r.Findings, r.Symptoms) {
-		if f.Severity == s {
+		if f.Severity == s && !f.Uncounted {
 			n++
 		}
 	}
@@ -154,6 +160,7 @@ func (x *examination) fromHealth(h health.Finding) Finding {
 	if h.Advisory && !x.options.Strict {
 		f.Severity = Info
 	}
+	f.Uncounted = h.Margin && h.Severity == Warning && !x.options.Strict
 	var symptoms []string
 	for _, name := range h.Symptoms {
 		symptoms = append(symptoms, string(name))
@@ -167,7 +174,7 @@ func (x *examination) problemSince(first int) findingMatcher {
 	found := slices.Clone(x.Findings[first:])
 	return func(f Finding) bool {
 		failsStrictly := x.options.Strict && f.Name == string(health.CheckIncomplete)
-		return (f.Severity > Info || failsStrictly) && slices.Contains(found, f)
+		return (f.Severity > Info && !f.Uncounted || failsStrictly) && slices.Contains(found, f)
 	}
 }
 
@@ -176,7 +183,7 @@ type findingMatcher func(Finding) bool
 
 // problemIn returns a matcher for the warnings and errors whose Finding.Check is check.
 func problemIn(check string) findingMatcher {
-	return func(f Finding) bool { return f.Severity > Info && f.Check == check }
+	return func(f Finding) bool { return f.Severity > Info && !f.Uncounted && f.Check == check }
 }
 
 // problemAt is like problemIn, but Finding.Where must also be place, or a path below it.

@@ -29,6 +29,9 @@ func (r *Report) WriteText(w io.Writer, verbose bool) {
 		}
 	}
 	r.writeByCategory(w)
+	if slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Uncounted }) {
+		fmt.Fprintln(w, "Findings about margins count below, and in the exit code, only with --strict.")
+	}
 	fmt.Fprintf(w, "errors: %d, warnings: %d, info: %d\n", r.count(Error), r.count(Warning), r.count(Info))
 }
 
@@ -36,7 +39,7 @@ func (r *Report) WriteText(w io.Writer, verbose bool) {
 // of a line: those for release 0.3.0 by the category, and later ones by the name.
 func (r *Report) writeByCategory(w io.Writer) {
 	named := slices.DeleteFunc(bySeverity(r.Findings, r.Symptoms), func(f Finding) bool {
-		return f.Severity == Info || f.Name == f.Check
+		return f.Severity == Info || f.Uncounted || f.Name == f.Check
 	})
 	if len(named) > 0 {
 		fmt.Fprintln(w, "Causes and symptoms by category:")

@@ -56,6 +56,9 @@ func (k *Collector) observeBroker(ctx context.Context, b *health.Broker, led []h
 		b.Report, b.Unsynced = answer.Report, !answer.Report.SyncsWrites
 	}
 	b.Contact = health.Answered
+	if b.Report != nil && len(b.Report.Settings) == 0 {
+		readSettings(ctx, broker, b)
+	}
 
 	b.Refused, err = refusedOf(ctx, broker, led)
 	if len(b.Refused) > 0 {

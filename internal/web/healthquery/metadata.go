@@ -13,6 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/nullable"
 )
 
 // Describe asks a broker for what a node reads from its metadata image: the brokers and the topics. Like any
@@ -42,7 +43,8 @@ func Describe(ctx context.Context, server kmsg.Requestor) (*health.Cluster, erro
 	}
 	for _, b := range md.Brokers {
 		addr := net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
-		c.Brokers = append(c.Brokers, &health.Broker{ID: meta.NodeID(b.NodeID), Addr: addr})
+		rack := nullable.ValueOr(b.Rack, "")
+		c.Brokers = append(c.Brokers, &health.Broker{ID: meta.NodeID(b.NodeID), Addr: addr, Rack: rack})
 	}
 	if offers(kmsg.DescribeCluster, 2) {
 		if err := addFencedBrokers(ctx, server, c); err != nil {
@@ -87,7 +89,7 @@ func addFencedBrokers(ctx context.Context, server kmsg.Requestor, c *health.Clus
 	}
 	for _, b := range resp.Brokers {
 		if id := meta.NodeID(b.NodeID); b.IsFenced && c.Broker(id) == nil {
-			c.Brokers = append(c.Brokers, &health.Broker{ID: id, Fenced: true})
+			c.Brokers = append(c.Brokers, &health.Broker{ID: id, Fenced: true, Rack: nullable.ValueOr(b.Rack, "")})
 		}
 	}
 	return kerr.FromWire(resp.ErrorCode)

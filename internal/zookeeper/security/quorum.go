@@ -62,6 +62,9 @@ func (l *loader) loadQuorum(q *Quorum) (err error) {
 		if err := q.TLS.provider.CheckBetweenNodes(); err != nil && q.dialTLS && len(z.Servers) > 1 {
 			return fmt.Errorf("ssl.quorum.*: %w", err)
 		}
+		if q.dialTLS && len(z.Servers) > 1 {
+			q.TLS.guardRenewals(z)
+		}
 	}
 	if section := z.Text(zksetting.QuorumAuthServerSASLLoginContext); z.Bool(zksetting.QuorumAuthEnableSASL) {
 		if q.server, err = jaas.NewReloading(z.Properties, section, l.log, zkauth.NewServer); err != nil {

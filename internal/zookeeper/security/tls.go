@@ -27,6 +27,9 @@ type TLS struct {
 // Certificate returns the certificate that new connections get.
 func (t *TLS) Certificate() *x509.Certificate { return t.provider.Leaf() }
 
+// Stores returns the key store and the trust store in use.
+func (t *TLS) Stores() *certs.Provider { return t.provider }
+
 // ServerConfig is for a listener that runs its own handshakes. It does not verify clients' host names.
 func (t *TLS) ServerConfig() *tls.Config { return t.provider.ServerConfig() }
 
