@@ -147,13 +147,14 @@ func TestClusterFindings(t *testing.T) {
 
 func TestEnsembleFindings(t *testing.T) {
 	for roles, want := range map[string]string{
-		"leader follower observer":        "",
-		"leader follower unreachable":     "warning:zookeeper-server-down@3",
-		"leader follower looking":         "warning:zookeeper-server-down@3",
-		"leader follower unknown":         "info:check-incomplete",
-		"unknown unknown unreachable":     "warning:zookeeper-server-down@3 info:check-incomplete",
-		"looking unreachable unreachable": "error:zookeeper-quorum-lost+zookeeper-server-down",
-		"read-only looking looking":       "error:zookeeper-quorum-lost",
+		"leader follower observer":          "warning:single-point-of-failure",
+		"leader follower follower observer": "",
+		"leader follower unreachable":       "warning:zookeeper-server-down@3",
+		"leader follower looking":           "warning:zookeeper-server-down@3",
+		"leader follower unknown":           "info:check-incomplete",
+		"unknown unknown unreachable":       "warning:zookeeper-server-down@3 info:check-incomplete",
+		"looking unreachable unreachable":   "error:zookeeper-quorum-lost+zookeeper-server-down",
+		"read-only looking looking":         "error:zookeeper-quorum-lost",
 	} {
 		var e Ensemble
 		for i, role := range strings.Fields(roles) {

@@ -9,8 +9,8 @@ import (
 )
 
 // These rules find a node or a rack whose loss would stop something that was meant to survive it. One voter,
-// one replica and one rack are deliberate, and are not reported. The rules judge the assignments, so a rolling
-// restart adds no finding.
+// one replica and one rack are deliberate, and are not reported. The rules judge the assignments, so a
+// rolling restart adds no finding.
 
 const smallestRedundantQuorum = 3
 

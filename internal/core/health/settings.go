@@ -28,7 +28,7 @@ const (
 	retentionHoursKey   = "log.retention.hours"
 )
 
-// These keys decide what is kept, accepted or allowed. Those that tune a machine may differ, and are left out.
+// These keys decide what is kept, accepted or allowed. Those that tune a machine may differ.
 var (
 	accessKeys = []string{authorizerKey, superUsersKey, "allow.everyone.if.no.acl.found"}
 	brokerKeys = []string{
