@@ -32,11 +32,14 @@ type findings []health.Finding
 
 // Status returns the banner's color and headline.
 func (f findings) Status() status {
+	isFault := func(f health.Finding) bool { return f.Severity == health.Warning && !f.Margin }
 	switch {
 	case len(f) > 0 && f[0].Severity == health.Error:
 		return status{critical, "Unhealthy"}
-	case len(f) > 0 && f[0].Severity == health.Warning:
+	case slices.ContainsFunc(f, isFault):
 		return status{warning, "Unhealthy"}
+	case len(f) > 0 && f[0].Severity == health.Warning:
+		return status{warning, "Healthy but at risk"}
 	case slices.ContainsFunc(f, func(f health.Finding) bool { return f.Name == health.CheckIncomplete }):
 		return status{neutral, "Partly checked"}
 	}
