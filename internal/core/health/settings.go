@@ -49,7 +49,8 @@ var (
 
 // SettingKeys returns the keys that NewSettings reads.
 func SettingKeys() []string {
-	return slices.Concat(accessKeys, brokerKeys, controllerKeys, []string{retentionMinutesKey, retentionHoursKey})
+	synonyms := []string{retentionMinutesKey, retentionHoursKey}
+	return slices.Concat(accessKeys, brokerKeys, controllerKeys, synonyms)
 }
 
 // NewSettings picks a node's Settings from its values, as DescribeConfigs gives them. Null values are absent.
