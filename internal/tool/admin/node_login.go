@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/format/textfile"
 	"github.com/kalda/kalda/internal/peer"
 	"github.com/kalda/kalda/internal/tool/cli"
@@ -22,6 +23,7 @@ const loginProbeTimeout = 5 * time.Second
 // the node's own login, if the bootstrap server accepts it. Otherwise it is the client's keys in the file, as
 // with Apache's tool: a secured node may still be added through a plaintext listener.
 func clientOfNode(env *cli.Env, o *opt.Options, node kclient.Props) kclient.Props {
+	schema.LocateStores(o.ValueOr("command-config", ""), node)
 	if node["security.protocol"] != "" {
 		return onlyClientKeys(node)
 	}
