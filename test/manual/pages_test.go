@@ -17,7 +17,7 @@ import (
 	"github.com/kalda/kalda/test/suite"
 )
 
-var shortPages = []string{"tutorial", "daily-tasks", "secure", "zookeeper", "containers", "mirror"}
+var shortPages = []string{"tutorial", "init", "daily-tasks", "secure", "zookeeper", "containers", "mirror"}
 
 func TestPages(t *testing.T) {
 	readPages(t, today, shortPages)
