@@ -73,8 +73,9 @@ func (c *Cursor) NeedsPurgedEnd(nowMs int64) bool {
 	return !watchSuffices && c.position.Unverified == 0
 }
 
-// isFilling reports whether the copy has yet to reach the source's end for the first time, or to be audited.
-func (c *Cursor) isFilling() bool { return c.filling || c.FirstCopy || c.position.Unverified > 0 }
+// isFilling reports whether the copy has yet to reach the source's end for the first time. Only FirstCopy
+// outlasts a restart: once a copy has passed the end that it first saw, a restart makes it an ordinary one.
+func (c *Cursor) isFilling() bool { return c.filling || c.FirstCopy }
 
 // checkCompaction stops the copy at a gap without a proof, or leaves that gap to an audit.
 func (c *Cursor) checkCompaction(run batchRun, r Response) *Stop {

@@ -60,3 +60,19 @@ func TestFirstCopyNeedsNoExtraRequestsEvenAfterWaiting(t *testing.T) {
 		t.Error("HasGaps is wrong")
 	}
 }
+
+func TestPendingAuditLetsNoLaggingCopyPassAGap(t *testing.T) {
+	l := newModelLog(3, 3, 3, 3)
+	l.compactAway(2)
+	c := NewCursor(Position{}, compactedHourly, 0, false)
+	l.fetch(c, 1)
+	saved := c.Position()
+	saved.Unverified = 2
+	l.nowMs += 2 * hourMs
+	c = NewCursor(saved, compactedHourly, saved.Offset, false)
+	c.Audited = true
+	cause, _ := l.drain(c)
+	if cause != CauseCompacted || c.Position().Offset > 6 {
+		t.Errorf("cause %q at %+v, want a stop before the gap", cause, c.Position())
+	}
+}
