@@ -27,7 +27,8 @@ func (p *Provider) currentUse() Use {
 // that peers have this node's settings, and a fault in stores that work shows that they do not.
 func (p *Provider) checkSuccessor(next *material, use Use) error {
 	old := p.current.Load()
-	if old == nil || old.checkValidity() != nil {
+	isValid := old != nil && old.checkValidity() == nil
+	if !isValid {
 		return nil // An expired certificate is not worth keeping.
 	}
 	known := old.faults(p.currentUse())
