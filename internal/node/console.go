@@ -45,6 +45,9 @@ func (n *Node) startMonitoring() {
 	})
 }
 
+// BrokerNetwork returns the network on which this node calls brokers, with its TLS settings and its login.
+func (n *Node) BrokerNetwork() transport.Network { return n.toBrokers }
+
 func (n *Node) newQueries(brokers transport.Network) *kafkaquery.Pool {
 	queries := kafkaquery.Config{
 		Image: n.image.Load, Addr: n.brokerAddr, Self: meta.NodeID(n.cfg.NodeID), CheckACLs: n.checkAccessRules,

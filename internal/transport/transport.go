@@ -19,6 +19,13 @@ type Network interface {
 	Dial(ctx context.Context, addr string) (net.Conn, error)
 }
 
+// ReplyObserver is an accepted connection that wants to know what its server answers, which TLS may hide.
+type ReplyObserver interface {
+	// ObserveReply is called after a request was carried out, and before its reply is written. The type is
+	// Kafka's API key or ZooKeeper's operation code. It must not block.
+	ObserveReply(requestType int32)
+}
+
 // OS returns the operating system's TCP network, with TCP_NODELAY and keep-alive probes every 15 s.
 func OS() Network { return osNetwork{} }
 

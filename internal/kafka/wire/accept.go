@@ -9,6 +9,7 @@ import (
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/format/principal"
+	"github.com/kalda/kalda/internal/transport"
 )
 
 // priority ranks connections when max.connections is reached. A new connection then evicts one of a lower
@@ -172,6 +173,7 @@ func (s *Server) newConn(l *listener, nc net.Conn, table *Table) *Conn {
 		ID: s.nextID.Add(1), Listener: l.Name, Principal: principal.Anonymous(), srv: s, table: table, socket: nc,
 		wakeup: make(chan struct{}, 1), req: new(Request), priority: s.priorityOf(l, table),
 	}
+	c.observer, _ = nc.(transport.ReplyObserver)
 	c.Local = addrPort(nc.LocalAddr())
 	c.Remote = addrPort(nc.RemoteAddr())
 	c.lastActivityMs.Store(s.uptimeMs(time.Now()))

@@ -13,6 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/platform"
 	"github.com/kalda/kalda/internal/security/onbehalf"
+	"github.com/kalda/kalda/internal/transport"
 )
 
 // Conn is one client connection. Its goroutine (see serve) is always in one of these states:
@@ -45,7 +46,8 @@ type Conn struct {
 	table    *Table
 	priority priority
 	socket   net.Conn
-	raw      syscall.RawConn // nil if the socket has no file descriptor
+	raw      syscall.RawConn         // nil if the socket has no file descriptor
+	observer transport.ReplyObserver // the socket, if it is one
 
 	security     *Security    // nil on a PLAINTEXT listener
 	tls          *tlsStream   // nil without TLS

@@ -198,6 +198,7 @@ func (c *Conn) encodeDueReplies(b []byte) []byte {
 	now, metrics := time.Now(), c.srv.cfg.Metrics
 	for i := range c.pipeline.writing {
 		d, start := &c.pipeline.writing[i], len(b)
+		c.observeReply(d.key)
 		b = d.reply.AppendBody(appendReplyHeader(b, d.key, d.version, d.correlationID))
 		binary.BigEndian.PutUint32(b[start:], uint32(len(b)-start-4))
 		if d.timer.Weight > 0 {

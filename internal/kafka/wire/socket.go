@@ -72,6 +72,12 @@ func (c *Conn) writeToNetConn(b []byte) error {
 	return nil
 }
 
+func (c *Conn) observeReply(key int16) {
+	if c.observer != nil {
+		c.observer.ObserveReply(int32(key))
+	}
+}
+
 // halfCloser is a connection whose directions close separately, as those of TCP do.
 type halfCloser interface {
 	CloseRead() error

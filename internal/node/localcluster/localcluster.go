@@ -37,6 +37,8 @@ type Folder struct {
 	Regenerate bool
 	// ZooKeeper, if set, is the zookeeper.connect of brokers that run in ZooKeeper mode.
 	ZooKeeper string
+	// ZooKeeperTLS makes each ZKClient port a secureClientPort.
+	ZooKeeperTLS bool
 
 	clusterID string
 }
@@ -145,8 +147,8 @@ const zooKeeperLines = `tickTime=2000
 initLimit=10
 syncLimit=5
 dataDir=%s
-clientPortAddress=127.0.0.1
-clientPort=%d
+%[2]sAddress=127.0.0.1
+%[2]s=%d
 admin.enableServer=%t
 admin.serverAddress=127.0.0.1
 admin.serverPort=%d
@@ -156,12 +158,17 @@ admin.serverPort=%d
 // and returns the path of the configuration.
 func (f *Folder) PrepareZooKeeper(id int, settings []string) (string, error) {
 	dir, own := f.zooKeeperDir(id), f.Ports[id-1]
+	portKey, separator := "clientPort", ";"
+	if f.ZooKeeperTLS {
+		portKey, separator = "secureClientPort", ";;"
+	}
 	var text strings.Builder
-	fmt.Fprintf(&text, zooKeeperLines, textfile.Escape(dir), own.ZKClient, own.ZKAdmin != 0, own.ZKAdmin)
+	fmt.Fprintf(&text, zooKeeperLines, textfile.Escape(dir), portKey, own.ZKClient,
+		own.ZKAdmin != 0, own.ZKAdmin)
 	if len(f.Ports) > 1 {
 		for i, ports := range f.Ports {
-			fmt.Fprintf(&text, "server.%d=127.0.0.1:%d:%d;127.0.0.1:%d\n",
-				i+1, ports.ZKQuorum, ports.ZKElection, ports.ZKClient)
+			fmt.Fprintf(&text, "server.%d=127.0.0.1:%d:%d%s127.0.0.1:%d\n",
+				i+1, ports.ZKQuorum, ports.ZKElection, separator, ports.ZKClient)
 		}
 	}
 	for _, setting := range settings {

@@ -156,6 +156,9 @@ func (a *applier) answerRead(c *conn, dst []byte) []byte {
 }
 
 func (a *applier) countReply(c *conn, op jute.OpCode, xid int32, arrived int64) {
+	if c.observer != nil {
+		c.observer.ObserveReply(int32(op))
+	}
 	ms := max(0, a.appliedAt-arrived)
 	c.stats.recordReply(op, xid, a.tree.Zxid())
 	c.stats.recordLatency(a.s.clock.wall(a.appliedAt), 1, ms)

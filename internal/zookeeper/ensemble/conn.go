@@ -16,6 +16,7 @@ import (
 	"github.com/kalda/kalda/internal/platform"
 	"github.com/kalda/kalda/internal/platform/garbage"
 	"github.com/kalda/kalda/internal/security/zkauth"
+	"github.com/kalda/kalda/internal/transport"
 )
 
 // conn is one client's connection.
@@ -26,7 +27,8 @@ type conn struct {
 	remote netip.AddrPort
 	since  time.Time
 
-	securePort bool // accepted on secureClientPort
+	securePort bool                    // accepted on secureClientPort
+	observer   transport.ReplyObserver // nc, if it is one; it sees only the replies that the engine makes
 
 	// The handshake sets these before the connection's first request reaches the engine.
 	stream      net.Conn // nc, or TLS on top of it
@@ -98,6 +100,7 @@ func newConn(s *Server, nc net.Conn) *conn {
 	addr := nc.RemoteAddr().(*net.TCPAddr).AddrPort()
 	c.remote = netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port())
 	c.auth.Store(&[]jute.ID{{Scheme: "ip", ID: c.remote.Addr().WithZone("").String()}})
+	c.observer, _ = nc.(transport.ReplyObserver)
 	c.markHeard()
 	c.stats.reset()
 	c.stream, c.sock = nc, newSocket(c)

@@ -1,0 +1,117 @@
+package faultnet
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+)
+
+// Link is the state of a host's link to everybody else. The zero value is a healthy link. A host's
+// connections to itself do not use the link.
+type Link struct {
+	// Cut holds all bytes, and the ends of connections. As with TCP, they arrive when the link is back.
+	Cut bool
+	// Delay is added in each direction.
+	Delay time.Duration
+}
+
+// Host is the transport.Network of one server.
+type Host struct {
+	network *Network
+	addrs   sync.Map // its keys are the addresses on which the host has listened
+
+	mu      sync.Mutex
+	link    Link
+	changed chan struct{} // closed and replaced by SetLink
+}
+
+// NewHost adds a host with a healthy link.
+func (n *Network) NewHost() *Host { return &Host{network: n, changed: make(chan struct{})} }
+
+// Link returns the state of the host's link.
+func (h *Host) Link() Link {
+	link, _ := h.watchLink()
+	return link
+}
+
+// SetLink changes the link, also for the bytes that are under way.
+func (h *Host) SetLink(link Link) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.link = link
+	close(h.changed)
+	h.changed = make(chan struct{})
+}
+
+func (h *Host) watchLink() (Link, <-chan struct{}) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.link, h.changed
+}
+
+// awaitDelivery waits until the link delivers what was sent at the given time, or ctx ends.
+func (h *Host) awaitDelivery(ctx context.Context, sent time.Time) error {
+	for {
+		link, changed := h.watchLink()
+		var due <-chan time.Time
+		if !link.Cut {
+			left := link.Delay - time.Since(sent)
+			if left <= 0 {
+				return nil
+			}
+			due = time.After(left)
+		}
+		select {
+		case <-due:
+		case <-changed:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// Dial implements transport.Network.
+func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	if !h.owns(addr) {
+		if err := h.awaitDelivery(ctx, time.Now()); err != nil {
+			return nil, fmt.Errorf("dial %s: %w", addr, err)
+		}
+	}
+	socket, err := h.network.base.Dial(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	c := newConn(h, socket)
+	c.dialed = true
+	return h.network.start(c)
+}
+
+func (h *Host) owns(addr string) bool {
+	_, found := h.addrs.Load(addr)
+	return found
+}
+
+// Listen implements transport.Network.
+func (h *Host) Listen(addr string) (net.Listener, error) {
+	l, err := h.network.base.Listen(addr)
+	if err != nil {
+		return nil, err
+	}
+	h.addrs.Store(l.Addr().String(), nil)
+	return listener{l, h}, nil
+}
+
+type listener struct {
+	net.Listener
+	host *Host
+}
+
+func (l listener) Accept() (net.Conn, error) {
+	socket, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return l.host.network.start(newConn(l.host, socket))
+}
