@@ -1,13 +1,17 @@
 package embed
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -16,6 +20,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/node/localcluster"
 	"github.com/kalda/kalda/internal/transport"
+	"github.com/kalda/kalda/internal/transport/faultnet"
 )
 
 // ErrClosed is returned by the methods of a cluster that has been closed.
@@ -23,6 +28,8 @@ var ErrClosed = errors.New("the cluster is closed")
 
 // pollInterval separates two checks of whether a node is ready.
 const pollInterval = 2 * time.Millisecond
+
+const loopback = "127.0.0.1"
 
 // kind is what differs between Kafka and ZooKeeper.
 type kind struct {
@@ -35,6 +42,9 @@ type kind struct {
 	isKnown   func(o *options, key string) bool
 	suggest   func(key string) string
 	hasTopics bool
+	mechanism string // of SASL, in ClientSettings
+	// requestTypes returns the protocol's numbers for the name of a request.
+	requestTypes func(name string) ([]int32, error)
 }
 
 type starter func(context.Context) (server, error)
@@ -57,8 +67,13 @@ type Cluster struct {
 	addrs     []string
 	starters  []starter
 	tempDir   string
-	resources []io.Closer // port reservations and the folder's lock
+	resources []io.Closer // port reservations, the folder's lock and the network
 	logMu     sync.Mutex
+
+	nodePassword string            // of nodeUser
+	roots        *x509.CertPool    // with the option TLS
+	network      *faultnet.Network // with the option Faults, as are the hosts
+	hosts        []*faultnet.Host
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelCauseFunc
@@ -74,11 +89,15 @@ func start(ctx context.Context, k kind, list []Option) (*Cluster, error) {
 	}
 	c := &Cluster{options: o, kind: k, servers: make([]server, o.nodes), starters: make([]starter, o.nodes)}
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
+	c.nodePassword = rand.Text()
+	if c.faults {
+		c.prepareFaults()
+	}
 	if err = c.wrap(c.prepare(ctx)); err == nil {
 		err = c.Start(ctx)
 	}
-	if err == nil {
-		err = c.createInitialTopics(ctx)
+	if err == nil && k.hasTopics {
+		err = c.createInitialMetadata(ctx)
 	}
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
@@ -94,6 +113,11 @@ func (c *Cluster) prepare(ctx context.Context) (err error) {
 		if c.registry {
 			needed = append(needed, &ports[i].Registry)
 		}
+		forClients := needed[0]
+		if len(c.ports) > 0 {
+			*forClients = c.ports[i]
+			needed = needed[1:]
+		}
 		for _, port := range needed {
 			reserved, err := transport.ReservePort(ctx)
 			if err != nil {
@@ -101,7 +125,7 @@ func (c *Cluster) prepare(ctx context.Context) (err error) {
 			}
 			*port, c.resources = reserved.Port, append(c.resources, reserved)
 		}
-		c.addrs = append(c.addrs, fmt.Sprintf("127.0.0.1:%d", *needed[0]))
+		c.addrs = append(c.addrs, fmt.Sprintf("%s:%d", loopback, *forClients))
 	}
 	if c.dir == "" {
 		if c.tempDir, err = os.MkdirTemp("", "kalda-embed-"); err != nil {
@@ -113,7 +137,7 @@ func (c *Cluster) prepare(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	c.folder = localcluster.Folder{Dir: dir, Ports: ports, Regenerate: true}
+	c.folder = localcluster.Folder{Dir: dir, Ports: ports, Regenerate: true, ZooKeeperTLS: c.tls}
 	c.folder.ZooKeeper = c.setting("zookeeper.connect")
 	if err := c.folder.Open(); err != nil {
 		return err
@@ -123,6 +147,11 @@ func (c *Cluster) prepare(ctx context.Context) (err error) {
 		return fmt.Errorf("locking failed, perhaps because another cluster uses the folder: %w", err)
 	}
 	c.resources = append(c.resources, lock)
+	if c.tls {
+		if err := c.prepareTLS(); err != nil {
+			return err
+		}
+	}
 	return forEach(c.allIDs(), func(id int) (err error) {
 		c.starters[id-1], err = c.kind.prepare(c, id)
 		return err
@@ -143,7 +172,7 @@ func (c *Cluster) SchemaRegistryURLs() (urls []string) {
 		return nil
 	}
 	scheme := "http"
-	if strings.EqualFold(c.setting("kalda.http.ssl.enable"), "true") {
+	if strings.EqualFold(cmp.Or(c.setting("kalda.http.ssl.enable"), strconv.FormatBool(c.tls)), "true") {
 		scheme = "https"
 	}
 	for _, ports := range c.folder.Ports {
@@ -158,7 +187,10 @@ func (c *Cluster) SchemaRegistryURLs() (urls []string) {
 func (c *Cluster) Start(ctx context.Context, ids ...int) error {
 	return c.exclusively(ctx, ids, func(ctx context.Context, ids []int) error {
 		stopped := slices.DeleteFunc(ids, func(id int) bool { return c.servers[id-1] != nil })
-		if running := c.running() + len(stopped); len(stopped) > 0 && !c.hasQuorum(running) {
+		if i := slices.IndexFunc(stopped, c.isCutOff); i >= 0 {
+			return fmt.Errorf("node %d cannot catch up while it is cut off; call Heal first", stopped[i])
+		}
+		if running := len(c.reachable()) + len(stopped); len(stopped) > 0 && !c.hasQuorum(running) {
 			return fmt.Errorf("only %d of %d nodes would be running, which is not a majority; start more of them in one call", running, c.nodes)
 		}
 		ctx, cancel := context.WithCancel(ctx)
@@ -193,10 +225,14 @@ func (c *Cluster) startNode(ctx context.Context, id int) error {
 func (c *Cluster) Stop(ctx context.Context, ids ...int) error {
 	return c.exclusively(ctx, ids, func(ctx context.Context, ids []int) error {
 		running := slices.DeleteFunc(ids, func(id int) bool { return c.servers[id-1] == nil })
-		if !c.hasQuorum(c.running() - len(running)) {
+		staying := slices.DeleteFunc(c.reachable(), func(id int) bool { return slices.Contains(running, id) })
+		if !c.hasQuorum(len(staying)) {
 			return forEach(running, c.killNode) // Nobody could take over.
 		}
 		return forEach(running, func(id int) error {
+			if c.isCutOff(id) {
+				return c.killNode(id)
+			}
 			s := c.servers[id-1]
 			c.servers[id-1] = nil
 			return errors.Join(fatalError(s), s.Stop(ctx))
@@ -224,14 +260,14 @@ func (c *Cluster) killNode(id int) error {
 }
 
 // Leader returns the id of Kafka's active controller or of ZooKeeper's leader, and waits for an election if
-// necessary. A Kafka client can tell which node leads a partition.
+// necessary. It ignores nodes that are cut off. A Kafka client can tell which node leads a partition.
 func (c *Cluster) Leader(ctx context.Context) (id int, err error) {
 	err = c.exclusively(ctx, nil, func(ctx context.Context, _ []int) error {
-		if !c.hasQuorum(c.running()) {
-			return fmt.Errorf("there is no leader while only %d of %d nodes are running", c.running(), c.nodes)
+		if !c.hasQuorum(len(c.reachable())) {
+			return fmt.Errorf("there is no leader while %s", c.describeReachable())
 		}
 		return c.poll(ctx, func() error {
-			id = 1 + slices.IndexFunc(c.servers, func(s server) bool { return s != nil && s.IsLeader() })
+			id = c.leader()
 			if id == 0 {
 				return errors.New("there is no leader")
 			}
@@ -258,14 +294,9 @@ func (c *Cluster) Close() error {
 
 // exclusively checks the ids and runs act under the cluster's lock, with a context that Close ends.
 func (c *Cluster) exclusively(ctx context.Context, ids []int, act func(context.Context, []int) error) error {
-	ids = slices.Compact(slices.Sorted(slices.Values(ids)))
-	if len(ids) == 0 {
-		ids = c.allIDs()
-	}
-	for _, id := range ids {
-		if id < 1 || id > c.nodes {
-			return c.wrap(fmt.Errorf("there is no node %d; the ids are 1 to %d", id, c.nodes))
-		}
+	ids, err := c.selectIDs(ids)
+	if err != nil {
+		return c.wrap(err)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -278,14 +309,25 @@ func (c *Cluster) exclusively(ctx context.Context, ids []int, act func(context.C
 	return c.wrap(act(ctx, ids))
 }
 
+// selectIDs checks the ids that a caller gave, and returns each once. None means all.
+func (c *Cluster) selectIDs(ids []int) ([]int, error) {
+	if len(ids) == 0 {
+		return c.allIDs(), nil
+	}
+	ids = slices.Compact(slices.Sorted(slices.Values(ids)))
+	for _, id := range ids {
+		if id < 1 || id > c.nodes {
+			return nil, fmt.Errorf("there is no node %d; the ids are 1 to %d", id, c.nodes)
+		}
+	}
+	return ids, nil
+}
+
 func (c *Cluster) awaitReady(ctx context.Context) error {
 	return c.poll(ctx, func() error {
-		for i, s := range c.servers {
-			if s == nil {
-				continue
-			}
-			if err := s.Ready(); err != nil {
-				return fmt.Errorf("node %d is not ready: %w", i+1, err)
+		for _, id := range c.reachable() {
+			if err := c.servers[id-1].Ready(); err != nil {
+				return fmt.Errorf("node %d is not ready: %w", id, err)
 			}
 		}
 		return nil
@@ -324,13 +366,27 @@ func (c *Cluster) hasQuorum(running int) bool {
 	return running > c.nodes/2 || running > 0 && c.folder.ZooKeeper != ""
 }
 
-func (c *Cluster) running() (n int) {
-	for _, s := range c.servers {
-		if s != nil {
-			n++
+// reachable returns the nodes that run and are not cut off.
+func (c *Cluster) reachable() []int {
+	return slices.DeleteFunc(c.allIDs(), func(id int) bool { return c.servers[id-1] == nil || c.isCutOff(id) })
+}
+
+func (c *Cluster) describeReachable() string {
+	text := fmt.Sprintf("only %d of %d nodes are running", len(c.reachable()), c.nodes)
+	if slices.ContainsFunc(c.allIDs(), c.isCutOff) {
+		text += " and not cut off"
+	}
+	return text
+}
+
+// leader returns the reachable node that leads, or 0.
+func (c *Cluster) leader() int {
+	for _, id := range c.reachable() {
+		if c.servers[id-1].IsLeader() {
+			return id
 		}
 	}
-	return n
+	return 0
 }
 
 func (c *Cluster) allIDs() (ids []int) {

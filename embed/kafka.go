@@ -3,6 +3,10 @@ package embed
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/node"
@@ -18,7 +22,7 @@ func StartKafka(ctx context.Context, opts ...Option) (*Cluster, error) {
 	}
 	return start(ctx, kind{
 		name: "kafka", ports: ports, prepare: prepareKafka, isKnown: isKnown, suggest: config.Suggest,
-		hasTopics: true,
+		hasTopics: true, mechanism: "SCRAM-SHA-512", requestTypes: kafkaRequestTypes,
 	}, opts)
 }
 
@@ -30,14 +34,25 @@ func prepareKafka(c *Cluster, id int) (starter, error) {
 		// Node 1 opens the first election soon. The longer timeouts of the others suit an overloaded machine.
 		fmt.Sprintf("controller.quorum.election.timeout.ms=%d", 50+(id-1)*500),
 	}
-	cfg, warnings, err := c.folder.PrepareKafka(id, append(defaults, c.settings...))
+	settings := slices.Concat(defaults, c.kafkaSecurity(), c.settings, c.kafkaAuthorization())
+	cfg, warnings, err := c.folder.PrepareKafka(id, settings)
 	if err != nil {
 		return nil, err
 	}
 	return func(ctx context.Context) (server, error) {
-		n, err := node.Start(ctx, node.Options{Config: cfg, Logs: c.newLogs(id, cfg.LogLevel(), warnings)})
+		logs := c.newLogs(id, cfg.LogLevel(), warnings)
+		n, err := node.Start(ctx, node.Options{Config: cfg, Logs: logs, Network: c.networkOf(id)})
 		return kafkaServer{n, c}, err
 	}, nil
+}
+
+func kafkaRequestTypes(name string) ([]int32, error) {
+	for key := range int16(kmsg.MaxKey + 1) {
+		if kmsg.RequestForKey(key) != nil && strings.EqualFold(kmsg.NameForKey(key), name) {
+			return []int32{int32(key)}, nil
+		}
+	}
+	return nil, fmt.Errorf("%q is not the name of a request, such as Produce or OffsetCommit", name)
 }
 
 type kafkaServer struct {
@@ -49,9 +64,9 @@ func (s kafkaServer) IsLeader() bool { return s.IsActiveController() }
 
 // Ready also requires that the node knows of the other brokers, so that a client's first answer is complete.
 func (s kafkaServer) Ready() error {
-	for i, other := range s.cluster.servers {
-		if other != nil && !s.SeesBroker(int32(i+1)) {
-			return fmt.Errorf("it does not list broker %d yet", i+1)
+	for _, id := range s.cluster.reachable() {
+		if !s.SeesBroker(int32(id)) {
+			return fmt.Errorf("it does not list broker %d yet", id)
 		}
 	}
 	return s.Node.Ready()

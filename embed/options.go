@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/node/localcluster"
 )
 
@@ -21,6 +23,12 @@ type options struct {
 	strict   bool
 	registry bool
 	topics   []topic
+	ports    []int
+	faults   bool
+	tls      bool
+	users    []login
+	grants   []grant
+	acls     []acl.Binding // parsed from grants
 }
 
 // Nodes sets the number of nodes, from 1 (the default) to 9. Their ids begin at 1. Every node votes, so a
@@ -28,8 +36,16 @@ type options struct {
 func Nodes(n int) Option { return func(o *options) { o.nodes = n } }
 
 // Dir keeps the data in a folder that outlives the cluster. A later cluster of the same size finds it there,
-// but listens on other ports. By default the data is in a temporary folder that Close removes.
+// but listens on other ports unless [Ports] is given. By default the data is in a temporary folder that Close
+// removes.
 func Dir(path string) Option { return func(o *options) { o.dir = path } }
+
+// Ports sets the loopback port on which each node serves clients, one for each of [Nodes]. By default the
+// ports are free ones.
+func Ports(ports ...int) Option {
+	ports = slices.Clone(ports)
+	return func(o *options) { o.ports = ports }
+}
 
 // Set sets a key of server.properties or zoo.cfg on every node. The keys for ids, addresses and folders are
 // not allowed. Setting zookeeper.connect runs Kafka in ZooKeeper mode instead of KRaft.
@@ -74,10 +90,31 @@ func newOptions(k kind, list []Option) (options, error) {
 	if o.registry && !k.hasTopics {
 		return o, errors.New("only a Kafka cluster has a schema registry")
 	}
+	if len(o.grants) > 0 && !k.hasTopics {
+		return o, errors.New("the option Allow is for Kafka; a ZooKeeper client sets the ACL of each znode")
+	}
+	if err := errors.Join(o.checkPorts(), o.checkUsers(), o.parseGrants()); err != nil {
+		return o, err
+	}
 	if o.strict {
 		return o, o.rejectUnknownKeys(k)
 	}
 	return o, nil
+}
+
+func (o *options) checkPorts() error {
+	if len(o.ports) > 0 && len(o.ports) != o.nodes {
+		return fmt.Errorf("%d ports are given for %d nodes", len(o.ports), o.nodes)
+	}
+	for i, port := range o.ports {
+		if port < 1 || port > math.MaxUint16 {
+			return fmt.Errorf("invalid port %d: must be between 1 and %d", port, math.MaxUint16)
+		}
+		if slices.Index(o.ports, port) != i {
+			return fmt.Errorf("port %d is given twice", port)
+		}
+	}
+	return nil
 }
 
 func (o *options) rejectUnknownKeys(k kind) error {

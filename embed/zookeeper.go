@@ -3,10 +3,17 @@ package embed
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/kalda/kalda/internal/config/zoocfg"
+	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/node/localcluster"
+	"github.com/kalda/kalda/internal/security/jaas"
 	"github.com/kalda/kalda/internal/zookeeper/admin"
 	"github.com/kalda/kalda/internal/zookeeper/ensemble"
 )
@@ -18,6 +25,7 @@ func StartZooKeeper(ctx context.Context, opts ...Option) (*Cluster, error) {
 	isKnown := func(_ *options, key string) bool { return zoocfg.IsKnown(key) }
 	return start(ctx, kind{
 		name: "zookeeper", ports: ports, prepare: prepareZooKeeper, isKnown: isKnown, suggest: zoocfg.Suggest,
+		mechanism: "DIGEST-MD5", requestTypes: zooKeeperRequestTypes,
 	}, opts)
 }
 
@@ -26,7 +34,11 @@ func prepareZooKeeper(c *Cluster, id int) (starter, error) {
 		"tickTime=200", "initLimit=100", "syncLimit=50", "maxSessionTimeout=3600000", "maxClientCnxns=0",
 		"4lw.commands.whitelist=*",
 	}
-	file, err := c.folder.PrepareZooKeeper(id, append(defaults, c.settings...))
+	file, err := c.folder.PrepareZooKeeper(id, slices.Concat(defaults, c.zooKeeperSecurity(), c.settings))
+	if err != nil {
+		return nil, err
+	}
+	properties, err := c.writeZooKeeperUsers(id)
 	if err != nil {
 		return nil, err
 	}
@@ -35,13 +47,55 @@ func prepareZooKeeper(c *Cluster, id int) (starter, error) {
 		if err != nil {
 			return nil, err
 		}
+		cfg.Properties = properties
 		log := c.newLogs(id, slog.LevelInfo, warnings).Named("zookeeper")
-		s, err := ensemble.Start(ctx, ensemble.Options{Config: cfg, Log: log})
+		s, err := ensemble.Start(ctx, ensemble.Options{Config: cfg, Log: log, Network: c.networkOf(id)})
 		if err != nil {
 			return nil, err
 		}
 		return zooKeeperServer{s, ensemble.StartAdminEndpoints(ctx, s)}, nil
 	}, nil
+}
+
+// zooKeeperSecurity returns the settings for the options TLS and User.
+func (c *Cluster) zooKeeperSecurity() (settings []string) {
+	if c.tls {
+		settings = append(settings, "ssl.clientAuth=none",
+			"ssl.keyStore.location="+c.keyFile(), "ssl.trustStore.location="+c.caFile())
+	}
+	if len(c.users) > 0 {
+		settings = append(settings, "enforce.auth.enabled=true", "enforce.auth.schemes=sasl",
+			"authProvider.sasl=org.apache.zookeeper.server.auth.SASLAuthenticationProvider")
+	}
+	return settings
+}
+
+// writeZooKeeperUsers writes a server's JAAS file, and returns the system properties that name it.
+func (c *Cluster) writeZooKeeperUsers(id int) (map[string]string, error) {
+	if len(c.users) == 0 {
+		return nil, nil
+	}
+	file := filepath.Join(c.folder.Dir, fmt.Sprintf("zookeeper-%d.jaas", id))
+	text := "Server { org.apache.zookeeper.server.auth.DigestLoginModule required " + jaasUsers(c.users) + "; };"
+	return map[string]string{jaas.ConfigProperty: file}, os.WriteFile(file, []byte(text), 0o600)
+}
+
+var zooKeeperWrites = map[string][]jute.OpCode{
+	"create":  {jute.OpCreate, jute.OpCreate2, jute.OpCreateContainer, jute.OpCreateTTL},
+	"delete":  {jute.OpDelete},
+	"setdata": {jute.OpSetData},
+	"setacl":  {jute.OpSetACL},
+	"multi":   {jute.OpMulti},
+}
+
+func zooKeeperRequestTypes(name string) (types []int32, err error) {
+	for _, op := range zooKeeperWrites[strings.ToLower(name)] {
+		types = append(types, int32(op))
+	}
+	if types == nil {
+		return nil, fmt.Errorf("%q is not one of the requests create, delete, setData, setACL and multi", name)
+	}
+	return types, nil
 }
 
 type zooKeeperServer struct {

@@ -1,0 +1,197 @@
+package embed_test
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/kalda/kalda/embed"
+	"github.com/kalda/kalda/internal/security/jaas"
+	"github.com/kalda/kalda/internal/zkclient"
+)
+
+const awkwardPassword = ` a"b\c;d=é, `
+
+func settingsOf(t *testing.T, c *embed.Cluster, user string) embed.ClientSettings {
+	t.Helper()
+	s, err := c.ClientSettings(user)
+	must(t, err)
+	return s
+}
+
+func clientOf(t *testing.T, c *embed.Cluster, user string, opts ...kgo.Opt) *kgo.Client {
+	s := settingsOf(t, c, user)
+	if s.TLS != nil {
+		opts = append(opts, kgo.DialTLSConfig(s.TLS))
+	}
+	if user != "" {
+		opts = append(opts, kgo.SASL(scram.Auth{User: s.User, Pass: s.Password}.AsSha512Mechanism()))
+	}
+	client := newClient(t, c, opts...)
+	t.Cleanup(client.Close)
+	return client
+}
+
+func sessionOf(t *testing.T, s embed.ClientSettings) *zkclient.Session {
+	properties := map[string]string{}
+	if s.User != "" {
+		file := filepath.Join(t.TempDir(), "jaas")
+		const section = "Client { org.apache.zookeeper.server.auth.DigestLoginModule required username=%q password=%q; };"
+		must(t, os.WriteFile(file, fmt.Appendf(nil, section, s.User, s.Password), 0o600))
+		properties[jaas.ConfigProperty] = file
+	}
+	security, err := zkclient.LoadSecurity(properties, nil, slog.New(slog.DiscardHandler))
+	must(t, err)
+	if s.TLS != nil {
+		security.TLS = func(string) *tls.Config { return s.TLS }
+	}
+	session := zkclient.Open(zkclient.Config{Servers: s.Addrs, Security: security})
+	t.Cleanup(session.Close)
+	return session
+}
+
+func TestSecuredKafka(t *testing.T) {
+	for _, mode := range []string{"KRaft", "ZooKeeper"} {
+		t.Run(mode, func(t *testing.T) {
+			opts := []embed.Option{
+				embed.Nodes(3), embed.TLS(), embed.Topic("t", 1), embed.Topic("team-a", 1), embed.Topic("private", 1),
+				embed.User("app@shop", awkwardPassword), embed.User("root", "x"), embed.Set("super.users", "User:root"),
+				embed.Allow("app@shop", "topic:t", "Write"), embed.Allow("*", "topic:team-*", "describe"),
+			}
+			if mode == "ZooKeeper" {
+				opts = append(opts, embed.Set("zookeeper.connect", embed.ZooKeeper(t).Addr()))
+			}
+			c, ctx := embed.Kafka(t, opts...), deadline(t)
+			must(t, c.Kill())
+			must(t, c.Start(ctx))
+			must(t, clientOf(t, c, "app@shop").ProduceSync(ctx, kgo.StringRecord("a")).FirstErr())
+			for user, want := range map[string]string{"app@shop": "[t team-a]", "root": "[private t team-a]"} {
+				topics, err := kadm.NewClient(clientOf(t, c, user)).ListTopics(ctx)
+				if got := fmt.Sprint(topics.Names()); err != nil || got != want {
+					t.Errorf("%s sees %s (%v), want %s", user, got, err, want)
+				}
+			}
+			if clientOf(t, c, "").Ping(ctx) == nil {
+				t.Error("a client without a login was served")
+			}
+		})
+	}
+}
+
+func TestUser_Mechanisms(t *testing.T) {
+	dir := embed.Dir(t.TempDir())
+	must(t, embed.Kafka(t, dir, embed.User("app", "old"), embed.Allow("app", "cluster", "All")).Close())
+	c := embed.Kafka(t, dir, embed.User("app", awkwardPassword), embed.Allow("app", "cluster", "All"))
+	for password, want := range map[string]error{awkwardPassword: nil, "old": kerr.SaslAuthenticationFailed} {
+		auth := scram.Auth{User: "app", Pass: password}
+		for _, m := range []sasl.Mechanism{
+			auth.AsSha256Mechanism(), auth.AsSha512Mechanism(), plain.Auth{User: "app", Pass: password}.AsMechanism(),
+		} {
+			if err := clientOf(t, c, "", kgo.SASL(m)).Ping(deadline(t)); !errors.Is(err, want) {
+				t.Errorf("%s with %q: %v, want %v", m.Name(), password, err, want)
+			}
+		}
+	}
+	modules, err := jaas.ParseInline(settingsOf(t, c, "app").Java["sasl.jaas.config"])
+	must(t, err)
+	if user, password := jaas.Credentials(modules); user != "app" || password != awkwardPassword {
+		t.Errorf("Java's login is %q, %q", user, password)
+	}
+}
+
+func TestSecuredRegistry(t *testing.T) {
+	for _, users := range [][]embed.Option{nil, {embed.User("app", "x")}} {
+		c := embed.Kafka(t, append(users, embed.TLS(), embed.SchemaRegistry())...)
+		client := http.Client{Transport: &http.Transport{TLSClientConfig: settingsOf(t, c, "").TLS}}
+		url := c.SchemaRegistryURLs()[0] + "/subjects"
+		statuses := map[string]int{url: http.StatusOK}
+		if users != nil {
+			statuses[url] = http.StatusUnauthorized
+			statuses[strings.Replace(url, "//", "//app:x@", 1)] = http.StatusOK
+		}
+		for url, want := range statuses {
+			resp, err := client.Get(url)
+			must(t, err)
+			resp.Body.Close()
+			if resp.StatusCode != want {
+				t.Errorf("%s: %s, want %d", url, resp.Status, want)
+			}
+		}
+		client.CloseIdleConnections()
+	}
+}
+
+func TestTopic_OnListenerSecuredBySet(t *testing.T) {
+	c := embed.Kafka(t, embed.Topic("orders", 1),
+		embed.Set("listener.security.protocol.map", "PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT"),
+		embed.Set("inter.broker.listener.name", "PLAINTEXT"),
+		embed.Set("sasl.enabled.mechanisms", "PLAIN"), embed.Set("sasl.mechanism.inter.broker.protocol", "PLAIN"),
+		embed.Set("listener.name.plaintext.plain.sasl.jaas.config",
+			`org.apache.kafka.common.security.plain.PlainLoginModule required username="a" password="b" user_a="b";`))
+	if err := c.CreateTopic(deadline(t), "orders", 1); !errors.Is(err, embed.ErrTopicExists) {
+		t.Errorf("creating the topic again: %v", err)
+	}
+}
+
+func TestSecuredZooKeeper(t *testing.T) {
+	for _, nodes := range []int{1, 3} {
+		c := embed.ZooKeeper(t, embed.Nodes(nodes), embed.TLS(), embed.User("app", awkwardPassword))
+		identities, err := sessionOf(t, settingsOf(t, c, "app")).WhoAmI(deadline(t))
+		if err != nil || !strings.Contains(fmt.Sprint(identities), "sasl app") {
+			t.Errorf("%d nodes: the user is %v, %v", nodes, identities, err)
+		}
+		if _, _, err := sessionOf(t, settingsOf(t, c, "")).Get(deadline(t), "/", false); err == nil {
+			t.Errorf("%d nodes: a client without a login was served", nodes)
+		}
+	}
+}
+
+func TestPorts(t *testing.T) {
+	for name, start := range kinds {
+		holder := embed.ZooKeeper(t) // It keeps its port reserved while it is stopped.
+		port := embed.Ports(int(netip.MustParseAddrPort(holder.Addr()).Port()))
+		if _, err := start(deadline(t), port); !strings.Contains(fmt.Sprint(err), holder.Addr()) {
+			t.Errorf("%s on a port that is in use: %v", name, err)
+		}
+		must(t, holder.Kill())
+		c, err := start(deadline(t), port)
+		must(t, err)
+		if c.Addr() != holder.Addr() {
+			t.Errorf("%s serves on %s, want %s", name, c.Addr(), holder.Addr())
+		}
+		must(t, c.Close())
+	}
+}
+
+func TestSecurityAndPorts_Errors(t *testing.T) {
+	for want, option := range map[string]embed.Option{
+		"needs a name and a password":   embed.User("b", ""),
+		`user "a" is given twice`:       embed.User("a", "y"),
+		"control character":             embed.User("b", "x\n"),
+		"no option User names":          embed.Allow("b", "topic:t", "Read"),
+		"a resource is topic:NAME":      embed.Allow("a", "t", "Read"),
+		"names no operation":            embed.Allow("a", "topic:t"),
+		`"Write" is neither All nor`:    embed.Allow("a", "group:g", "Write"),
+		"2 ports are given for 1 nodes": embed.Ports(1, 2),
+		"invalid port 0":                embed.Ports(0),
+	} {
+		_, err := embed.StartKafka(deadline(t), embed.User("a", "x"), option)
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%v, want %q", err, want)
+		}
+	}
+}
