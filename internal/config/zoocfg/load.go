@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 
@@ -21,6 +22,9 @@ type Config struct {
 
 	Path   string // of zoo.cfg; empty without a file
 	values map[string]string
+
+	canReread bool // Path is a regular file, and not a pipe.
+	jvmFlags  string
 
 	Properties map[string]string // all -D flags, including those that name the JAAS file and krb5.conf
 
@@ -57,7 +61,27 @@ func Load(path, jvmFlags string) (*Config, []string, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	return parse(path, string(text), jvmFlags)
+	z, warnings, err := parse(path, string(text), jvmFlags)
+	if err != nil {
+		return nil, nil, err
+	}
+	info, err := os.Stat(path)
+	z.canReread = err == nil && info.Mode().IsRegular()
+	z.jvmFlags = jvmFlags
+	return z, warnings, nil
+}
+
+// Reread returns the configuration that a restart with the same flags would load. That is z itself if the
+// settings and myid are unchanged, or if there is no file.
+func (z *Config) Reread() (*Config, error) {
+	if !z.canReread {
+		return z, nil
+	}
+	next, _, err := Load(z.Path, z.jvmFlags)
+	if err == nil && next.MyID == z.MyID && maps.Equal(next.values, z.values) {
+		return z, nil
+	}
+	return next, err
 }
 
 // BuiltIn returns the configuration of a server that is started without a file. It serves clients on port
@@ -86,7 +110,18 @@ func parse(path, text, jvmFlags string) (*Config, []string, error) {
 	return build(path, list, jvmFlags)
 }
 
-func build(path string, list []textfile.Property, jvmFlags string) (*Config, []string, error) {
+// CheckValues checks the keys and values of a zoo.cfg that is meant for another machine, and so has no myid.
+func CheckValues(path, text string) (warnings []string, err error) {
+	list, err := textfile.ParseProperties([]byte(text))
+	if err != nil {
+		return nil, textfile.InFile(path, err)
+	}
+	l := newLoader(path, list)
+	l.checkValues()
+	return l.warnings, errors.Join(l.errs...)
+}
+
+func newLoader(path string, list []textfile.Property) *loader {
 	l := &loader{
 		Config:  &Config{Path: path, values: map[string]string{}, Properties: map[string]string{}},
 		entries: map[string]textfile.Property{},
@@ -95,6 +130,11 @@ func build(path string, list []textfile.Property, jvmFlags string) (*Config, []s
 	for _, p := range list {
 		l.addEntry(p)
 	}
+	return l
+}
+
+func build(path string, list []textfile.Property, jvmFlags string) (*Config, []string, error) {
+	l := newLoader(path, list)
 	l.addFlags(jvmFlags)
 	for _, step := range []func(){
 		l.checkValues, l.deriveDirs, l.deriveTimeouts, l.deriveMembers, l.deriveMode, l.deriveIdentity,

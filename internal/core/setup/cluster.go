@@ -33,6 +33,8 @@ type Cluster struct {
 	BindHost       bool   `json:"bindHost"` // Listen on the host's address only, as loopback hosts do.
 	PortOffset     int    `json:"portOffset"`
 	SchemaRegistry bool   `json:"schemaRegistry"`
+	// HighestRemoved keeps a new node from getting the id, and so the dynamic settings, of a removed one.
+	HighestRemoved int `json:"highestRemoved,omitempty"`
 }
 
 // Node is a Kafka node or a ZooKeeper server.
@@ -76,7 +78,7 @@ func (c *Cluster) Add(nodes []Node) ([]Node, error) {
 		return nil, errors.New("a single node keeps one copy of everything, and would do so with more nodes: " +
 			"make a cluster of three, and move the data there")
 	}
-	before, highest := len(c.Nodes), 0
+	before, highest := len(c.Nodes), c.HighestRemoved
 	for _, n := range c.Nodes {
 		highest = max(highest, n.ID)
 	}
@@ -99,6 +101,23 @@ func (c *Cluster) Replace(host string, next Node) (Node, error) {
 	n := &c.Nodes[i]
 	n.Host, n.Rack = next.Host, cmp.Or(next.Rack, n.Rack)
 	return *n, c.Validate()
+}
+
+// Remove takes a node out of the cluster, and returns it.
+func (c *Cluster) Remove(host string) (Node, error) {
+	i := slices.IndexFunc(c.Nodes, func(n Node) bool { return n.Host == host })
+	switch {
+	case i < 0:
+		return Node{}, fmt.Errorf("the cluster has no node %s", host)
+	case len(c.Nodes) <= 3:
+		return Node{}, errors.New("a cluster needs three nodes to survive the loss of one: add a node first")
+	case c.Nodes[i].Voter && len(c.Voters()) <= 2:
+		return Node{}, errors.New("only one voter would be left: add another first, with --add and --voter")
+	}
+	n := c.Nodes[i]
+	c.Nodes = slices.Delete(c.Nodes, i, i+1)
+	c.HighestRemoved = max(c.HighestRemoved, n.ID)
+	return n, nil
 }
 
 // Validate returns an error if the nodes could not run together.

@@ -2,10 +2,11 @@ package setup
 
 import (
 	"errors"
+	"strings"
 	"time"
 )
 
-// FoundingPeriod is how long after `kalda init` the first voters can be formatted as founders.
+// FoundingPeriod is how long after `kalda init` silent voters are taken to be new, and not to be down.
 const FoundingPeriod = 7 * 24 * time.Hour
 
 // Founding is what the first voters need to create the quorum. Each has it in a file that its format deletes.
@@ -15,12 +16,22 @@ type Founding struct {
 	Users   []string  `json:"users"`  // as in --add-scram
 }
 
+// VoterList returns the value for --initial-controllers.
+func (f *Founding) VoterList() string { return strings.Join(f.Voters, ",") }
+
 // FormatFacts is what a node knows when it is formatted.
 type FormatFacts struct {
-	Founding   *Founding // nil if the node's folder has none
-	SoleVoter  bool
-	HasData    bool // One of the node's directories holds a log.
-	HasElected bool // Another controller has seen an election.
+	Founding    *Founding // nil if the node's folder has none
+	SoleVoter   bool
+	HasData     bool // One of the node's directories holds a log.
+	HasElected  bool // Another controller has seen an election.
+	HasFounded  bool // The node's folder has been formatted as a founder before.
+	IsConfirmed bool // The operator says that the cluster has never run.
+}
+
+// MustJoin reports whether the node is no founder, or there is a sign that the cluster has run.
+func (f FormatFacts) MustJoin() bool {
+	return f.Founding == nil || f.HasFounded || f.HasData || f.HasElected
 }
 
 // ShouldFound decides whether the node is formatted as a founder. Otherwise it gets a new directory id, and
@@ -30,17 +41,21 @@ type FormatFacts struct {
 // start a second quorum. Deleting the Founding does not rule that out, because the operator may copy the
 // folder again. So any sign that the cluster has run makes the node join. That is also right for a founder
 // that is merely late: an election shows that a majority exists without it.
+//
+// A new machine with an old folder, which reaches no voter, sees exactly what a first founder sees. Only the
+// folder's age is left to go by, and so the operator can overrule it.
 func (f FormatFacts) ShouldFound(now time.Time) (bool, error) {
-	joins := f.Founding == nil || f.HasData || f.HasElected
+	joins := f.MustJoin()
 	switch {
 	case joins && f.SoleVoter:
 		return false, errors.New("this node has been formatted before, and has no other voter to get the " +
 			"metadata from: restore a backup, or make a new cluster with kalda init")
 	case joins:
 		return false, nil
-	case now.Sub(f.Founding.Created) > FoundingPeriod:
+	case now.Sub(f.Founding.Created) > FoundingPeriod && !f.IsConfirmed:
 		return false, errors.New("this folder is over a week old, and no other controller reports a quorum: " +
-			"if the cluster has ever run, start its other nodes first; if not, make a new one with kalda init")
+			"if the cluster has ever run, start its other nodes or use kalda init --replace; " +
+			"if it has never run, add --initial-controllers '" + f.Founding.VoterList() + "'")
 	}
 	return true, nil
 }

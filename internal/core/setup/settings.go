@@ -138,7 +138,8 @@ func (c *Cluster) SettingsLike(n, model Node, edited map[string]string) (f File,
 	return f.WithValues(values), review
 }
 
-// Update returns the text of a properties file with one setting changed or appended.
+// Update returns the text of a properties file with one setting changed or appended. An empty value
+// removes the setting.
 func Update(text string, s Setting) (string, error) {
 	properties, err := textfile.ParseProperties([]byte(text))
 	if err != nil {
@@ -155,7 +156,11 @@ func Update(text string, s Setting) (string, error) {
 	for end < len(lines) && isContinued(lines[end-1]) {
 		end++
 	}
-	return strings.Join(slices.Replace(lines, start, end, s.String()), "\n") + "\n", nil
+	lines = slices.Delete(lines, start, end)
+	if s.Value != "" {
+		lines = slices.Insert(lines, start, s.String())
+	}
+	return strings.Join(lines, "\n") + "\n", nil
 }
 
 func isContinued(line string) bool { return (len(line)-len(strings.TrimRight(line, `\`)))%2 == 1 }

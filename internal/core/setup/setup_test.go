@@ -116,11 +116,31 @@ func TestShouldFound(t *testing.T) {
 		{FormatFacts{Founding: fresh, HasElected: true}, false, false},
 		{FormatFacts{Founding: old, HasElected: true}, false, false},
 		{FormatFacts{Founding: old}, false, true},
+		{FormatFacts{Founding: fresh, HasFounded: true}, false, false},
+		{FormatFacts{Founding: old, IsConfirmed: true}, true, false},
+		{FormatFacts{Founding: old, IsConfirmed: true, HasElected: true}, false, false},
 		{FormatFacts{SoleVoter: true}, false, true},
 	} {
 		if founds, err := tc.facts.ShouldFound(now); founds != tc.founds || (err != nil) != tc.fails {
 			t.Errorf("case %d: got %v, %v", i, founds, err)
 		}
+	}
+}
+
+func TestRemove(t *testing.T) {
+	c := &Cluster{DataDir: "/d"}
+	for i, host := range strings.Fields("a b c d e f") {
+		c.Nodes = append(c.Nodes, Node{ID: i + 1, Host: host, Voter: i < 3})
+	}
+	for _, step := range [][2]string{
+		{"x", "no node"}, {"a", "<nil>"}, {"b", "one voter"}, {"f", "<nil>"}, {"e", "<nil>"}, {"d", "three nodes"},
+	} {
+		if _, err := c.Remove(step[0]); !strings.Contains(fmt.Sprint(err), step[1]) {
+			t.Errorf("%s: got %v, want %s", step[0], err, step[1])
+		}
+	}
+	if added, err := c.Add([]Node{{Host: "g"}}); err != nil || added[0].ID != 7 {
+		t.Errorf("added %v, %v; want an id that no node has had", added, err)
 	}
 }
 

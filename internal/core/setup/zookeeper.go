@@ -46,8 +46,14 @@ func (c *Cluster) zooKeeperSettings(n Node) File {
 			{"kalda.http.ssl.enable", "true"},
 			{"admin.enableServer", "false"},
 		}},
+		{"With these words, the doctor and the other servers ask for this server's health.", []Setting{
+			{"4lw.commands.whitelist", "srvr,hlth"},
+		}},
 	}
 }
+
+// ServerLineKey returns the key under which a zoo.cfg lists the server.
+func (n Node) ServerLineKey() string { return "server." + strconv.Itoa(n.ID) }
 
 func (c *Cluster) serverLines() (lines []Setting) {
 	for _, n := range c.Nodes {
@@ -55,7 +61,7 @@ func (c *Cluster) serverLines() (lines []Setting) {
 		if !n.Voter {
 			value += ":observer"
 		}
-		lines = append(lines, Setting{"server." + strconv.Itoa(n.ID), value})
+		lines = append(lines, Setting{n.ServerLineKey(), value})
 	}
 	return lines
 }

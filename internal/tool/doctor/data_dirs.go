@@ -184,15 +184,22 @@ func (x *examination) reportUnformatted(dirs []string, formattedCount int) {
 		case x.options.File == "", x.cfg.ZooKeeper != nil:
 			x.addFinding(Info, "data", dir, "the directory is not formatted yet", "No action is needed. The node formats it at its first start.")
 		case formattedCount == 0 || dir == x.cfg.MetadataLogDir:
-			x.addFinding(Error, "data", dir, "the directory is not formatted: it has no meta.properties",
-				"For a new cluster, run `kafka-storage format --config "+x.options.File+" --cluster-id $(kafka-storage random-uuid)`. "+
-					"To join an existing cluster, for example after replacing a disk, pass that cluster's id instead. "+
-					"A controller without controller.quorum.voters also needs --standalone if it is the first, or --no-initial-controllers if it joins.")
+			x.addFinding(Error, "data", dir, "the directory is not formatted: it has no meta.properties", x.formatAdvice())
 		default:
 			x.addFinding(Info, "data", dir, "the directory is not formatted, although the node's other directories are",
 				"No action is needed if the directory is new and empty. The node formats it at its next start.")
 		}
 	}
+}
+
+func (x *examination) formatAdvice() string {
+	if storage.IsPrepared(x.options.File) {
+		return "If the node is new or has lost this disk, run `kalda storage format --ignore-formatted -c " +
+			x.options.File + "`. Otherwise check the mount."
+	}
+	return "For a new cluster, run `kafka-storage format --config " + x.options.File + " --cluster-id $(kafka-storage random-uuid)`. " +
+		"To join an existing cluster, for example after replacing a disk, pass that cluster's id instead. " +
+		"A controller without controller.quorum.voters also needs --standalone if it is the first, or --no-initial-controllers if it joins."
 }
 
 // checkMetaProperties compares a meta.properties with the configuration and the other directories.

@@ -87,15 +87,16 @@ func (f *folder) update(name string, settings []setup.Setting) error {
 	return nil
 }
 
-// commit writes the files in the order in which they were planned.
+// commit writes the files in the order in which they were planned. It removes nothing unless all are
+// written.
 func (f *folder) commit() error {
-	for _, name := range f.obsolete {
-		if err := os.Remove(f.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	for _, p := range f.planned {
+		if err := writeFile(f.path(p.name), p.text); err != nil {
 			return err
 		}
 	}
-	for _, p := range f.planned {
-		if err := writeFile(f.path(p.name), p.text); err != nil {
+	for _, name := range f.obsolete {
+		if err := os.Remove(f.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}

@@ -15,7 +15,8 @@ import (
 const about = `Writes the settings, certificates and logins of a secured cluster into DIR.
 Keep DIR private: you need it to add or replace nodes, and to renew the certificates.
 Usage: kalda init DIR --nodes HOST,HOST,HOST [options]
-       kalda init DIR --add HOST | --replace HOST | --renew | --renew-authority STEP | --client NAME`
+       kalda init DIR --add HOST | --replace HOST | --remove HOST
+       kalda init DIR --renew | --renew-authority STEP | --client NAME`
 
 const (
 	day         = 24 * time.Hour
@@ -42,6 +43,7 @@ func spec() *opt.Spec {
 		opt.Target("add", "host[@rack],...", "Add brokers or observers, with the first node's settings."),
 		{Name: "voter", Help: "With --add: the new nodes also vote."},
 		opt.Target("replace", "host[=new host]", "Prepare a node to start again with empty disks."),
+		opt.Target("remove", "host", "Take a node that has left the cluster out of the files."),
 		{Name: "renew", Help: "Give every node new keys and certificates."},
 		opt.Target("renew-authority", "step", "Replace the authorities, in the steps trust, sign and retire."),
 		opt.Target("client", "name", "Issue a certificate for a client of a ZooKeeper ensemble."),
@@ -61,6 +63,7 @@ var actions = []action{
 	}, (*change).create},
 	{"add", []string{"voter", "override"}, (*change).add},
 	{"replace", nil, (*change).replace},
+	{"remove", nil, (*change).remove},
 	{"renew", nil, (*change).renew},
 	{"renew-authority", []string{"ca-cert"}, (*change).renewAuthority},
 	{"client", nil, (*change).addClient},

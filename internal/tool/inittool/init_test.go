@@ -16,6 +16,7 @@ import (
 	"github.com/kalda/kalda/internal/security/authority"
 	"github.com/kalda/kalda/internal/security/certs"
 	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/doctor"
 	"github.com/kalda/kalda/internal/tool/storagetool"
 	"github.com/kalda/kalda/internal/transport/porttest"
 )
@@ -59,13 +60,14 @@ func accepts(t *testing.T, trustStore, keyStore string) bool {
 func TestBadInputWritesNothing(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for line, want := range map[string]string{
-		"--nodes a,b,authority":                    "another purpose",
-		"--nodes 127.0.0.1,127.0.0.2,::1 --data d": "{host}",
-		"--nodes a --override num.partitions=many": "num.partitions",
-		"--nodes a --ca-cert x":                    "--ca-key",
-		"--nodes a --days 0":                       "--days",
-		"--nodes a --renew":                        "cannot be combined",
-		"--renew":                                  "must be a folder",
+		"--nodes a,b,authority":                       "another purpose",
+		"--nodes 127.0.0.1,127.0.0.2,::1 --data d":    "{host}",
+		"--nodes a --override num.partitions=many":    "num.partitions",
+		"--nodes a --ca-cert x":                       "--ca-key",
+		"--nodes a --zookeeper --override tickTime=x": "tickTime",
+		"--nodes a --days 0":                          "--days",
+		"--nodes a --renew":                           "cannot be combined",
+		"--renew":                                     "must be a folder",
 	} {
 		if got := run(t, Run, "c "+line, 1); !strings.Contains(got, want) {
 			t.Errorf("%s: %s", line, got)
@@ -165,6 +167,7 @@ func TestOnlyTheFirstFormatFounds(t *testing.T) {
 			t.Errorf("has a founder's directory id: %v, want %v", got, founds)
 		}
 		check(t, os.RemoveAll("c/data"))
+		check(t, writeFile("moved/founding.json", founding)) // The folder is copied again.
 	}
 }
 
@@ -184,4 +187,53 @@ func TestEnsemble(t *testing.T) {
 	if !accepts(t, "c/ca.crt", client) || accepts(t, "c/127.0.0.4/tls/peers-ca.crt", client) {
 		t.Error("a client must be trusted as a client only")
 	}
+}
+
+func TestAnOldFolderFoundsOnRequest(t *testing.T) {
+	t.Chdir(t.TempDir())
+	run(t, Run, "c --nodes 127.0.0.1", 0)
+	const file, format = "c/127.0.0.1/founding.json", "format -c c/127.0.0.1/server.properties"
+	check(t, writeFile(file, strings.Replace(content(t, file), `"created": "20`, `"created": "19`, 1)))
+	_, advice, _ := strings.Cut(run(t, storagetool.Storage, format, 1), "never run, add")
+	run(t, storagetool.Storage, format+" --initial-controllers other", 1)
+	got := run(t, storagetool.Storage, format+strings.ReplaceAll(advice, "'", ""), 0)
+	if !strings.Contains(got, "voter directory") {
+		t.Error(got)
+	}
+}
+
+func TestTheDoctorSuggestsThePreparedFormat(t *testing.T) {
+	t.Chdir(t.TempDir())
+	run(t, Run, "c --nodes 127.0.0.1 --port-offset 10000 --config-dir etc/{host}", 0)
+	check(t, os.CopyFS("etc/127.0.0.1/tls", os.DirFS("c/127.0.0.1/tls")))
+	check(t, os.RemoveAll("c/127.0.0.1/tls"))
+	_, advice, _ := strings.Cut(run(t, doctor.Command, "c/127.0.0.1/server.properties", 2), "`kalda storage")
+	advice, _, _ = strings.Cut(advice, "`")
+	run(t, storagetool.Storage, advice, 0)
+}
+
+func TestRemove(t *testing.T) {
+	for file, option := range map[string]string{"server.properties": "", "zoo.cfg": "--zookeeper"} {
+		t.Chdir(t.TempDir())
+		run(t, Run, "c --nodes old.test,b,c "+option, 0)
+		run(t, Run, "c --add new.test --voter", 0)
+		run(t, Run, "c --remove old.test", 0)
+		run(t, Run, "c --add e", 0)
+		for _, name := range []string{"b/" + file, "e/" + file, prometheusFile, stateFile} {
+			if got := content(t, "c/"+name); strings.Contains(got, "old.test") || !strings.Contains(got, "new.test") {
+				t.Errorf("%s:\n%s", name, got)
+			}
+		}
+	}
+}
+
+func TestAFailedReplacementRemovesNothing(t *testing.T) {
+	t.Chdir(t.TempDir())
+	run(t, Run, "c --nodes a,b,c", 0)
+	check(t, os.RemoveAll("c/a/tls"))
+	check(t, writeFile("c/a/tls", "not a folder"))
+	run(t, Run, "c --replace a", 1)
+	content(t, "c/a/founding.json")
+	check(t, os.RemoveAll("c/b"))
+	run(t, Run, "c --replace b", 1)
 }

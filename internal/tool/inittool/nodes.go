@@ -7,8 +7,10 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/core/setup"
 	"github.com/kalda/kalda/internal/format/textfile"
+	"github.com/kalda/kalda/internal/kafka/storage"
 	"github.com/kalda/kalda/internal/tool/storagetool"
 )
 
@@ -44,23 +46,25 @@ func (c *change) putNode(n setup.Node, settings setup.File) error {
 	}
 	text := settings.WithValues(values).String()
 	c.put(c.configFile(n), text)
-	if c.Cluster.ZooKeeper {
-		c.put(n.Host+"/myid", fmt.Sprintln(n.ID))
-		return c.putNodeKeys(n)
-	}
-	if err := c.checkKafkaFile(n, text); err != nil {
+	if err := c.checkFile(c.path(c.configFile(n)), text); err != nil {
 		return err
 	}
-	c.put(n.Host+"/"+storagetool.ClusterIDFile, c.Cluster.ID+"\n")
+	if c.Cluster.ZooKeeper {
+		c.put(n.Host+"/myid", fmt.Sprintln(n.ID))
+	} else {
+		c.put(n.Host+"/"+storage.ClusterIDFile, c.Cluster.ID+"\n")
+	}
 	return c.putNodeKeys(n)
 }
 
-// checkKafkaFile skips a file that refers to config providers, since they resolve only on the node's machine.
-func (c *change) checkKafkaFile(n setup.Node, text string) error {
-	if strings.Contains(text, "${") {
-		return nil
+// checkFile skips a file that refers to config providers, since they resolve only on the node's machine.
+func (c *change) checkFile(path, text string) (err error) {
+	var warnings []string
+	if c.Cluster.ZooKeeper {
+		warnings, err = zoocfg.CheckValues(path, text)
+	} else if !strings.Contains(text, "${") {
+		_, warnings, err = config.Parse(path, text, nil)
 	}
-	_, warnings, err := config.Parse(c.path(c.configFile(n)), text, nil)
 	for _, w := range warnings {
 		c.sayf("Warning: %s", w)
 	}
@@ -111,7 +115,8 @@ func (c *change) add() error {
 			return err
 		}
 	}
-	return c.updateMembers(nodes, targets)
+	c.reportStart(nodes)
+	return c.updateMembers(nodes[0], c.Cluster.Membership(), targets)
 }
 
 func (c *change) replace() error {
@@ -139,6 +144,9 @@ func (c *change) replace() error {
 	}
 	c.obsolete = append(c.obsolete, old.Host+"/"+storagetool.FoundingFile)
 	if n.Host == old.Host {
+		if !c.exists(c.configFile(n)) {
+			return fmt.Errorf("%s is missing: restore that node's folder from a copy", c.path(c.configFile(n)))
+		}
 		c.reportStart([]setup.Node{n})
 		return c.putNodeKeys(n)
 	}
@@ -146,21 +154,45 @@ func (c *change) replace() error {
 		return err
 	}
 	c.sayf("Never start %s again: %s has its id.", old.Host, n.Host)
-	return c.updateMembers([]setup.Node{n}, targets)
+	c.reportStart([]setup.Node{n})
+	return c.updateMembers(n, c.Cluster.Membership(), targets)
 }
 
-// updateMembers updates the files that list nodes.
-func (c *change) updateMembers(added []setup.Node, previousTargets string) error {
+func (c *change) remove() error {
+	n, err := setup.ParseNode(c.options.ValueOr("remove", ""))
+	if err != nil {
+		return err
+	}
+	first, targets := c.Cluster.Nodes[0], c.targets()
+	if n, err = c.Cluster.Remove(n.Host); err != nil {
+		return err
+	}
+	c.obsolete = append(c.obsolete, n.Host+"/"+storagetool.FoundingFile)
+	c.sayf("Delete %s and its copies: its certificates stay valid until they expire.", c.path(n.Host))
+	if n == first {
+		c.sayf("New nodes now take their settings from %s.", c.path(c.configFile(c.Cluster.Nodes[0])))
+	}
+	if len(c.Cluster.Voters()) == 2 {
+		c.sayf("Warning: the quorum needs both remaining voters. Add a third with --add and --voter.")
+	}
+	members := c.Cluster.Membership()
+	if c.Cluster.ZooKeeper {
+		members = append(members, setup.Setting{Key: n.ServerLineKey()})
+	}
+	return c.updateMembers(n, members, targets)
+}
+
+// updateMembers updates the files that list nodes, after a node has come, moved or gone.
+func (c *change) updateMembers(changed setup.Node, members []setup.Setting, previousTargets string) error {
 	for _, n := range c.Cluster.Nodes {
-		if err := c.update(c.configFile(n), c.Cluster.Membership()); err != nil {
+		if err := c.update(c.configFile(n), members); err != nil {
 			return err
 		}
 	}
-	c.reportStart(added)
 	switch {
 	case c.Cluster.ZooKeeper:
 		c.sayf("Copy each other server's zoo.cfg too, and restart them one at a time, the leader last.")
-	case added[0].Voter:
+	case changed.Voter:
 		c.sayf("Copy each other node's server.properties too, which lists the voters. They need no restart.")
 	}
 	c.updateTargets(previousTargets)

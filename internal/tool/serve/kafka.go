@@ -98,6 +98,10 @@ func kafkaAdvice(cfg *config.Server, err error) string {
 	case !errors.Is(err, storage.ErrNotFormatted):
 		return fmt.Sprintf("Run `%s` to find the cause and get advice.",
 			strings.TrimSpace(ownCommand()+" doctor "+cfg.Path))
+	case storage.IsPrepared(cfg.Path):
+		return fmt.Sprintf("Format the data directories first: %s storage format -c %s\n"+
+			"If this node has run before, check its mounts. If it has lost one disk, add --ignore-formatted.",
+			ownCommand(), cfg.Path)
 	}
 	voter := ""
 	dynamic := cfg.Controller && len(cfg.Voters) == 0

@@ -24,35 +24,32 @@ import (
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
-// The files that `kalda init` puts beside a server.properties, in place of the arguments of a format.
-const (
-	ClusterIDFile = "cluster-id"
-	FoundingFile  = "founding.json" // a setup.Founding
-)
+// FoundingFile holds a setup.Founding. `kalda init` puts it beside the server.properties of the first voters.
+const FoundingFile = "founding.json"
+
+var errVotersAreChosen = errors.New("kalda init has chosen this cluster's voters: " +
+	"leave out --standalone and --initial-controllers")
 
 // isPrepared reports whether `kalda init` has provided the value of a required option.
 func isPrepared(o *opt.Options, option string) bool {
-	if option != "cluster-id" || !o.Has("config") {
-		return false
-	}
-	_, err := os.Stat(filepath.Join(filepath.Dir(o.ValueOr("config", "")), ClusterIDFile))
-	return !errors.Is(err, fs.ErrNotExist)
+	return option == "cluster-id" && storage.IsPrepared(o.ValueOr("config", ""))
 }
 
 // formatPrepared formats a node whose configuration file comes from `kalda init`.
 func formatPrepared(file string, o *storage.Options, out io.Writer) error {
-	if o.Standalone || o.InitialControllers != "" {
-		return errors.New("kalda init has chosen this cluster's voters: " +
-			"leave out --standalone and --initial-controllers")
+	if o.Standalone {
+		return errVotersAreChosen
 	}
+	confirmed := o.InitialControllers
+	o.InitialControllers = ""
 	folder := filepath.Dir(file)
-	id, err := secretfile.ReadText(filepath.Join(folder, ClusterIDFile))
+	id, err := secretfile.ReadText(filepath.Join(folder, storage.ClusterIDFile))
 	if err != nil {
 		return err
 	}
 	o.ClusterID = strings.TrimSpace(id)
 	if _, err := cli.ParseUUID(o.ClusterID); err != nil {
-		return fmt.Errorf("%s: %w", filepath.Join(folder, ClusterIDFile), err)
+		return fmt.Errorf("%s: %w", filepath.Join(folder, storage.ClusterIDFile), err)
 	}
 	formatted, err := sidefile.HasProperties(vfs.OS(), o.MetadataDir)
 	if err != nil {
@@ -63,27 +60,38 @@ func formatPrepared(file string, o *storage.Options, out io.Writer) error {
 		return storage.Format(vfs.OS(), o, out)
 	}
 	if !o.NoInitialControllers {
-		if err := chooseQuorum(file, o); err != nil {
+		if err := chooseQuorum(file, confirmed, o); err != nil {
 			return err
 		}
 	}
-	if err := formatAndDeleteFounding(folder, o, out); err != nil {
+	if !o.NoInitialControllers {
+		return formatFounder(folder, o, out)
+	}
+	if err := storage.Format(vfs.OS(), o, out); err != nil {
 		return err
 	}
-	if o.NoInitialControllers {
-		fmt.Fprintln(out, "This node will join the existing quorum, which needs a majority of its voters running.")
-	}
+	_ = os.Remove(filepath.Join(folder, FoundingFile)) // A node that joins may have a read-only folder.
+	fmt.Fprintln(out, "This node will join the existing quorum, which needs a majority of its voters running. "+
+		"To start again from nothing, make a new cluster with kalda init.")
 	return nil
 }
 
-// chooseQuorum sets the options that make a controller found the quorum, or join it.
-func chooseQuorum(file string, o *storage.Options) error {
+// chooseQuorum sets the options that make a controller found the quorum, or join it. confirmed is the
+// value of --initial-controllers, with which an operator says that the cluster has never run.
+func chooseQuorum(file, confirmed string, o *storage.Options) error {
 	founding, err := readFounding(filepath.Join(filepath.Dir(file), FoundingFile))
 	if err != nil {
 		return err
 	}
-	facts := setup.FormatFacts{Founding: founding, SoleVoter: o.SoleVoter, HasData: holdsPartitions(o.LogDirs)}
-	if founding != nil {
+	if confirmed != "" && (founding == nil || confirmed != founding.VoterList()) {
+		return errVotersAreChosen
+	}
+	_, err = os.Stat(foundedPath(filepath.Dir(file), o))
+	facts := setup.FormatFacts{
+		Founding: founding, SoleVoter: o.SoleVoter, IsConfirmed: confirmed != "",
+		HasFounded: err == nil, HasData: holdsPartitions(o.LogDirs),
+	}
+	if !facts.MustJoin() {
 		facts.HasElected, err = doctor.HasElected(context.Background(), &doctor.Options{File: file}, o.ClusterID)
 		if err != nil {
 			return err
@@ -94,7 +102,7 @@ func chooseQuorum(file string, o *storage.Options) error {
 		o.NoInitialControllers = true
 		return err
 	}
-	o.InitialControllers = strings.Join(facts.Founding.Voters, ",")
+	o.InitialControllers = founding.VoterList()
 	o.Scram = append(facts.Founding.Users, o.Scram...)
 	o.ACLs = []record.AccessControlEntry{
 		monitorACL(acl.Cluster, acl.ClusterName),
@@ -136,23 +144,24 @@ func monitorACL(resource acl.ResourceType, name string) record.AccessControlEntr
 	}
 }
 
-// formatAndDeleteFounding first renames the founding file, so that no crash leaves both that file and a
-// formatted founder. A format that fails puts the file back.
-func formatAndDeleteFounding(folder string, o *storage.Options, out io.Writer) error {
-	path := filepath.Join(folder, FoundingFile)
-	used := path + ".used"
-	if err := os.Rename(path, used); err != nil {
-		if o.NoInitialControllers {
-			return storage.Format(vfs.OS(), o, out)
-		}
-		return fmt.Errorf("the first format deletes %s, so it needs to write to that folder: %w", path, err)
+// foundedPath returns the empty file that a founder's format leaves in its folder. It outlives the data disks
+// and another copy of the folder. Its name has the cluster's id, so it does not hinder a new cluster.
+func foundedPath(folder string, o *storage.Options) string {
+	return filepath.Join(folder, "founded-"+o.ClusterID)
+}
+
+// formatFounder marks the folder first, so that no crash leaves a formatted founder without the mark.
+func formatFounder(folder string, o *storage.Options, out io.Writer) error {
+	mark := foundedPath(folder, o)
+	if err := os.WriteFile(mark, nil, 0o600); err != nil {
+		return fmt.Errorf("a voter's first format needs to write to the folder of its settings: %w", err)
 	}
 	err := vfs.OS().SyncDir(folder)
 	if err == nil {
 		err = storage.Format(vfs.OS(), o, out)
 	}
 	if err != nil {
-		return errors.Join(err, os.Rename(used, path))
+		return errors.Join(err, os.Remove(mark))
 	}
-	return os.Remove(used)
+	return os.Remove(filepath.Join(folder, FoundingFile))
 }
