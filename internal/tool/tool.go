@@ -2,6 +2,7 @@ package tool
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -19,6 +20,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/groups"
 	"github.com/kalda/kalda/internal/tool/inittool"
 	"github.com/kalda/kalda/internal/tool/kafkazk"
+	"github.com/kalda/kalda/internal/tool/kclient"
 	"github.com/kalda/kalda/internal/tool/kubernetes"
 	"github.com/kalda/kalda/internal/tool/metashell"
 	"github.com/kalda/kalda/internal/tool/migrate"
@@ -76,6 +78,9 @@ func reportUnknownTool(env *cli.Env, word string) int {
 
 func runTool(env *cli.Env, t *Tool, args []string) int {
 	env.Name = t.Name
+	env.LoadClientFile = func(path string) (map[string]string, error) {
+		return kclient.LoadProps(io.Discard, path) // The tool reads the file again, and prints its warnings.
+	}
 	return env.Run(t.Run, args)
 }
 

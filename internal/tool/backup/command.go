@@ -42,6 +42,9 @@ func runCommand(env *cli.Env, args []string, about string, flags []opt.Flag,
 ) int {
 	spec := &opt.Spec{About: about, Flags: slices.Concat(flags, s3Flags())}
 	o, err := spec.Parse(args)
+	if err == nil {
+		err = env.ApplyProfile(spec, o)
+	}
 	if err != nil {
 		return env.PrintUsageError(spec, err.Error())
 	}

@@ -49,6 +49,9 @@ func (env *Env) ParseWithArguments(s *opt.Spec, args []string) (*opt.Options, er
 	if err != nil {
 		return nil, err
 	}
+	if err := env.ApplyProfile(s, o); err != nil {
+		return nil, err
+	}
 	if o.Has("strict") && env.outcome != nil {
 		env.outcome.strictOption.Store(true)
 	}
@@ -72,7 +75,8 @@ func (env *Env) ParseArgs(s *opt.Spec, args []string) (o *opt.Options, exitCode 
 // HandleHelpAndVersion handles --help, --version and an empty command line. It returns the exit code,
 // or -1 if the tool should continue. As in Apache's tools, help goes to standard error with exit code 1.
 func (env *Env) HandleHelpAndVersion(s *opt.Spec, o *opt.Options, args []string) int {
-	if len(args) == 0 || o.Has("help") {
+	isEmpty := len(args) == 0 && !o.Has("bootstrap-server") // A profile can make the line complete.
+	if isEmpty || o.Has("help") {
 		return env.PrintUsageError(s, s.About)
 	}
 	if o.Has("version") {

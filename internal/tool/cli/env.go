@@ -20,6 +20,8 @@ type Env struct {
 	NoWait  bool // fail at once if no server is reachable, instead of retrying
 	// Network carries the connections to Kafka nodes. Nil means the operating system's network.
 	Network transport.Network
+	// LoadClientFile reads the profile; see ApplyProfile. Nil means that no profile applies.
+	LoadClientFile func(path string) (map[string]string, error)
 
 	outcome *outcome // shared by the copies of an Env; nil outside Run
 }

@@ -24,7 +24,7 @@ Exit code: 0 no warnings or errors, 1 warnings, 2 errors or an invalid command l
 A warning about a margin, where nothing has failed yet, counts only with --strict.`
 
 func commandSpec() *opt.Spec {
-	return &opt.Spec{About: about, Flags: []opt.Flag{
+	return &opt.Spec{About: about, IsLocal: checksFiles, Flags: []opt.Flag{
 		opt.Value("bootstrap-server", "host:port", "Also check the running cluster at this address. Without a file, check only the cluster.").WithShort("b"),
 		opt.Value("command-config", "file", "Client TLS and SASL settings for --bootstrap-server. If nothing else is named to check, its bootstrap.servers is the address. By default, plaintext is tried first, and then the node's own inter-broker settings."),
 		opt.Value("zookeeper", "host:port", "Also check the running ZooKeeper ensemble at this client address. Without a file, check only the ensemble."),
@@ -42,6 +42,10 @@ func commandSpec() *opt.Spec {
 		{Name: "json", Help: "Print the report as JSON."},
 		{Name: "verbose", Short: "v", Help: "Also list the checks that ran. Those that passed are marked \"ok\"."},
 	}}
+}
+
+func checksFiles(o *opt.Options) bool {
+	return len(o.Positional) > 0 || o.Has("override", "deep", "repair", "accept-loss")
 }
 
 // Command is `kalda doctor`.

@@ -77,6 +77,9 @@ var actions = map[string]action{
 func Mirror(env *cli.Env, args []string) int {
 	spec := newSpec()
 	o, err := spec.Parse(args)
+	if err == nil {
+		err = env.ApplyProfile(spec, o)
+	}
 	if err != nil {
 		return env.PrintUsageError(spec, err.Error())
 	}

@@ -52,6 +52,8 @@ type Spec struct {
 	// Apache's tools uses one of these two Java parsers. With argparse4j, an option may be abbreviated to any
 	// unique prefix. Parse lists the other differences.
 	Argparse bool
+	// IsLocal, if set, reports whether a command line of a client tool is complete without a cluster.
+	IsLocal func(*Options) bool
 }
 
 // Options is a parsed command line.
@@ -259,6 +261,9 @@ func (o *Options) Has(names ...string) bool {
 	}
 	return false
 }
+
+// Set gives an option a value that does not come from the command line.
+func (o *Options) Set(name, value string) { o.values[name] = []string{value} }
 
 // AllValues returns every value of an option. It is for those with UseAll or Many.
 func (o *Options) AllValues(name string) []string { return o.values[name] }
