@@ -74,6 +74,7 @@ func testLifeCycle(t *testing.T, commands manager) {
 		{"systemd restarts the servers after a kill", o.kill},
 		{"a removal stops the servers, and even a purge keeps the data", o.removeAndPurge},
 		{"a new installation serves that data", o.reinstall},
+		{"a node from kalda init runs under the unit", o.deploySecured},
 	} {
 		step.take()
 		fmt.Fprintln(e.Out, "ok", step.name)
@@ -152,6 +153,14 @@ func (o operator) reinstall() {
 	o.expectStoppedAndDisabled()
 	o.run("systemctl start " + units)
 	o.expectRecords()
+}
+
+func (o operator) deploySecured() {
+	o.run("systemctl stop " + units + "; rm -r /var/lib/kalda/kafka")
+	o.run("kalda init /var/lib/cluster --nodes localhost --data /var/lib/kalda")
+	o.run("cd /var/lib/cluster/localhost\n" + o.block("docs/how-to/install.md", "/var/lib/kalda/metadata"))
+	o.await("curl -fsS --cacert /etc/kalda/tls/ca.crt https://localhost:9404/health/ready")
+	o.expect("KALDA_PROFILE=/var/lib/cluster/admin.properties kalda topics --create --topic a", "Created topic a.*")
 }
 
 func (o operator) awaitReady() {

@@ -29,7 +29,7 @@ const (
 	namespaces = workload + " root unshare ip nft mkfs.ext4"
 	kerberos   = java + " keytool krb5kdc kadmin.local kinit"
 	scripts    = "root unshare ip ss nft curl jq"
-	reader     = "root unshare nsenter ip curl rsync openssl make"
+	reader     = "root unshare nsenter ip curl rsync openssl make kcat"
 	systemd    = "root unshare nsenter setpriv ip curl systemctl"
 )
 

@@ -40,7 +40,7 @@ func (c *Cluster) unpackOnto(n *Node, archive string) {
 	}
 }
 
-// This follows "Grow one node into a cluster" in docs/how-to/kafka-cluster.md. Release 957038b wrote the
+// This follows "Grow one node into a cluster" in docs/how-to/by-hand.md. Release 957038b wrote the
 // folders, one with controller.quorum.voters=1@localhost:9093 and one without a configuration file. Each
 // holds the topic orders with three records, which the group billing has consumed.
 func TestAReleasedFolderGrowsToThreeNodesAndOutlivesTheFirst(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// productionTimeouts are those of docs/how-to/production.md.
+// productionTimeouts are those of docs/how-to/by-hand.md.
 var productionTimeouts = []string{
 	"broker.session.timeout.ms=2000", "broker.heartbeat.interval.ms=250",
 	"controller.quorum.fetch.timeout.ms=1000", "controller.quorum.request.timeout.ms=1000",

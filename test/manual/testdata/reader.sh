@@ -55,12 +55,53 @@ start() {
 stop() { kill -- "-$server" && wait "$server"; }
 
 start_node() { start kalda server server.properties; }
-restart_node() { stop && start_node && printed kafka-cluster sh 6 | bash -e; }
-ready() { curl -sS --fail-with-body "http://${1:-$(hostname):9404}/health/ready"; }
+restart_node() { stop && start_node && ready "" --retry 200 --retry-delay 1 --retry-connrefused; }
+
+# ready [ADDRESS [OPTION...]] asks the machine's own node by default.
+ready() {
+  local route=${1:-$(hostname):9404}/health/ready
+  if grep -qs '^kalda.http.ssl.enable=true' server.properties; then
+    curl -sS --fail-with-body "${@:2}" --cacert tls/ca.crt "https://$route"
+  else
+    curl -sS --fail-with-body "${@:2}" "http://$route"
+  fi
+}
+
 fails() { ! "$@"; }
 checkout() { rsync -a --exclude={.git,/bin,/dist,'/data*',testdata} "$REPO/" .; }
 
-# start_single_node makes the machine a cluster of its own.
+# init_cluster FOLDER HOSTS [OPTION...] runs kalda init. The machines share one network, so each binds its own address.
+# They also share their cores with other suites, so the short timeouts go, as the checklist advises.
+init_cluster() {
+  kalda init "$WORK/$1" --nodes "$2" --bind-host --override group.initial.rebalance.delay.ms=0 \
+    --override offsets.topic.num.partitions=3 "${@:3}" &&
+    sed -i -E '/^(broker|controller.quorum)\..*\.ms=/d' "$WORK/$1"/*/server.properties
+}
+
+# operate FOLDER makes the machine the administrator's computer too.
+operate() {
+  ln -sfn "$WORK/$1" "$1"
+  export KALDA_PROFILE=$PWD/$1/admin.properties
+  # shellcheck disable=SC2034 # the pages use it
+  PASSWORD=$(sed -n 's/.*password="\(.*\)";/\1/p' "$KALDA_PROFILE")
+}
+
+copy_folder() { cp -r "$WORK/$1/$(hostname)/." .; }
+
+# deploy FOLDER formats and starts the machine's node.
+deploy() { operate "$1" && copy_folder "$1" && kalda storage format -c server.properties && start_node; }
+
+# bind_host filters a page's listeners as --bind-host would have written them.
+bind_host() { sed "s|://:|://$(hostname):|g"; }
+
+# issue HOST SERIAL prints a key and a certificate from the clients' authority.
+issue() {
+  openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout - -days 90 -subj "/CN=$1" -set_serial "$2" \
+    -addext "subjectAltName=DNS:$1" -addext basicConstraints=CA:FALSE \
+    -CA cluster/authority/clients-1.crt -CAkey cluster/authority/clients-1.key
+}
+
+# start_single_node makes the machine a plaintext cluster of its own, for the previous release's scripts.
 start_single_node() {
   local host
   host=$(hostname)
@@ -72,7 +113,7 @@ start_single_node() {
 }
 
 # admin TOOL ARGUMENT... runs a tool on the three-node cluster.
-admin() { kalda "$1" --bootstrap-server kafka1:9092 "${@:2}"; }
+admin() { kalda "$1" --bootstrap-server kafka1:9092 ${KALDA_PROFILE:+--command-config "$KALDA_PROFILE"} "${@:2}"; }
 
 # records TOPIC COUNT prints that many records of the three-node cluster, sorted.
 records() { admin consume "$1" --max-messages "$2" --timeout-ms 20000 | sort | xargs; }
