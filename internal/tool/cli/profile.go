@@ -61,7 +61,8 @@ func namesCluster(s *opt.Spec, o *opt.Options) bool {
 }
 
 func setsProperty(o *opt.Options, key string) bool {
-	for _, name := range []string{"command-property", "consumer-property", "producer-property", "producer-props"} {
+	options := []string{"command-property", "consumer-property", "producer-property", "producer-props"}
+	for _, name := range options {
 		for _, pair := range o.AllValues(name) {
 			given, _, _ := strings.Cut(pair, "=")
 			if strings.TrimSpace(given) == key {
