@@ -182,12 +182,11 @@ func (e *Engine) scanSnapshot(id kraft.SnapshotID, yield func([]byte) bool) (sna
 // verifySnapshot.
 func (e *Engine) restoreSnapshot(h snapshotHeader) error {
 	id := h.id
-	f, err := e.store.OpenSnapshot(id)
+	s, err := openRecords(e.store, id)
 	if err != nil {
 		return err
 	}
-	s := &Snapshot{Offset: int64(id.Offset), Epoch: int32(id.Epoch), Time: h.lastAppendTime, file: f}
-	s.Records = func(yield func([]byte) bool) { _, s.Err = readSnapshot(f, id, yield) }
+	s.Time = h.lastAppendTime
 	e.machine.Restore(s)
 	e.applied, e.lastEpoch, e.lastAppendTime = id.Offset, id.Epoch, h.lastAppendTime
 	e.bytesSinceSnapshot, e.lastSnapshotAt, e.tickNeeded = 0, e.now, true
@@ -210,7 +209,7 @@ func (e *Engine) snapshotDeadline() time.Time {
 // maybeSnapshot starts a snapshot if enough bytes were applied, or enough time has passed, since the last
 // one.
 func (e *Engine) maybeSnapshot() {
-	if e.snapshotting || e.applied == 0 {
+	if e.snapshotting != nil || e.applied == 0 {
 		return
 	}
 	if !e.replaceAt.IsZero() && !e.now.Before(e.replaceAt) {
@@ -233,12 +232,15 @@ func (e *Engine) startSnapshot() {
 	h := snapshotHeader{id: id, lastAppendTime: e.lastAppendTime}
 	h.voters, h.version = e.core.VotersAndVersionAt(id.Offset)
 	now := e.now.UnixMilli()
-	e.snapshotting, e.bytesSinceSnapshot, e.lastSnapshotAt = true, 0, e.now
+	e.snapshotting = &snapshotAttempt{done: make(chan struct{})}
+	e.bytesSinceSnapshot, e.lastSnapshotAt = 0, e.now
 	replaces := !e.replaceAt.IsZero()
 	e.cfg.Spawn(func() func() {
 		err := e.writeSnapshot(h, now, records)
 		return func() {
-			e.snapshotting = false
+			e.snapshotting.err = err
+			close(e.snapshotting.done)
+			e.snapshotting = nil
 			if err != nil {
 				e.cfg.Logger.Error("cannot write a metadata snapshot", "snapshot", id.String(), "error", err)
 				return

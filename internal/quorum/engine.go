@@ -62,7 +62,7 @@ type Engine struct {
 
 	bytesSinceSnapshot int64
 	lastSnapshotAt     time.Time
-	snapshotting       bool
+	snapshotting       *snapshotAttempt // It is nil unless a snapshot is being written.
 	nextTrimAt         time.Time
 	snapshotServedAt   time.Time       // When a follower last fetched a chunk of a snapshot.
 	oldestSnapshot     *snapshotHeader // As retention last read it, or nil.

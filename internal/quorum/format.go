@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -15,16 +16,25 @@ import (
 // Format creates the empty log of a dynamic quorum in cfg.Dir. A founding voter passes the initial voters,
 // and a node that joins passes none. It may be repeated after a crash, until the quorum has run.
 func Format(cfg Config, voters []kraft.Voter) error {
+	return FormatWithSnapshot(cfg, voters, kraft.SnapshotID{}, func(func([]byte) bool) error { return nil })
+}
+
+// FormatWithSnapshot is like Format, but the log begins after the snapshot id, whose records write yields.
+func FormatWithSnapshot(
+	cfg Config, voters []kraft.Voter, id kraft.SnapshotID, write func(yield func([]byte) bool) error,
+) error {
 	return withOfflineStore(cfg, func(s *diskStore, disk kraft.DiskState) error {
-		if disk.Log.End > 0 || disk.Election.Epoch > 0 {
+		if disk.Log.End > id.Offset || disk.Election.Epoch > 0 {
 			return fmt.Errorf("%s already holds a log", s.dir)
 		}
-		w, err := s.CreateSnapshot(kraft.SnapshotID{})
+		w, err := s.CreateSnapshot(id)
 		if err != nil {
 			return err
 		}
-		head := snapshotHeader{version: 1, voters: voters}
-		if err := writeSnapshot(w, head, 0, slices.Values([][]byte{})); err != nil {
+		head := snapshotHeader{id: id, version: 1, voters: voters}
+		var sourceErr error
+		err = writeSnapshot(w, head, 0, func(yield func([]byte) bool) { sourceErr = write(yield) })
+		if err := cmp.Or(err, sourceErr); err != nil {
 			w.Abort()
 			return err
 		}

@@ -70,7 +70,7 @@ type Snapshot struct {
 	file SnapshotFile
 }
 
-// Close releases the snapshot's file. Only an AsyncMachine calls it.
+// Close releases the snapshot's file. Of the machines, only an AsyncMachine calls it.
 func (s *Snapshot) Close() { s.file.Close() }
 
 // Writer is the Machine's access to the log. It is valid only during the call to which it was passed.

@@ -120,9 +120,21 @@ func (q *Quorum) Stalled() (longest time.Duration) {
 	return longest
 }
 
-// LeaderHeardAt returns when a leader last answered a fetch of this node, or the zero time. Unlike the other
+// LeaderHeardAt returns when a leader last answered a fetch of this node, or the zero time. Unlike most
 // methods here, only the Machine may call it.
 func (q *Quorum) LeaderHeardAt() time.Time { return q.engine.Core().LeaderHeardAt() }
+
+// Applied returns the end and the last epoch of what has been applied, including the control records, which
+// the Machine does not see. Only the Machine may call it.
+func (q *Quorum) Applied() (end int64, epoch int32) {
+	return int64(q.engine.applied), int32(q.engine.lastEpoch)
+}
+
+// HasRecord reports whether the log has a record of that epoch at that offset. Only the Machine may call it.
+func (q *Quorum) HasRecord(offset int64, epoch int32) bool {
+	log := q.engine.Core().State().Log
+	return log.InEpoch(kraft.Offset(offset), kraft.Epoch(epoch))
+}
 
 // IsCurrentSince reports whether the Machine has everything that its leader knew to be committed at time t,
 // which is in the past. A leader may have been replaced during a stall, so it counts only once a majority
