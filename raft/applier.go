@@ -24,9 +24,11 @@ type applier struct {
 
 	// turn and readers exclude readers from the machine's methods. Unlike a sync.RWMutex, they let a reader
 	// give up. A task holds turn while it runs, and a reader only while it joins readers.
-	turn    chan struct{}
-	readers sync.WaitGroup
-	machine StateMachine
+	turn      chan struct{}
+	readers   sync.WaitGroup
+	machine   StateMachine
+	durable   DurableStateMachine // the same value, or nil
+	committed position            // of the latest call of Commit
 
 	ready chan struct{} // holds a token when the queue may have grown
 
@@ -43,6 +45,7 @@ type task struct {
 	commands  [][]byte
 	proposals []*proposal // one for each command, or nil
 	bytes     int
+	last      position // what a durable machine commits after the task; zero for no Commit
 
 	call func(StateMachine)
 	done func() // called when call has returned or will never run
@@ -57,9 +60,24 @@ func (t *task) finish(applied int) {
 	}
 }
 
+// absorb adds the commands of next to t if they directly follow t's, and reports whether it did.
+func (t *task) absorb(next *task) bool {
+	bothBatches := len(t.commands) > 0 && len(next.commands) > 0
+	sameKind := (t.proposals == nil) == (next.proposals == nil)
+	if !bothBatches || !sameKind || next.offset != t.last.index+1 {
+		return false
+	}
+	t.commands = append(t.commands, next.commands...)
+	t.proposals = append(t.proposals, next.proposals...)
+	t.bytes += next.bytes
+	t.last = next.last
+	return true
+}
+
 func newApplier(ctx context.Context, machine StateMachine, fail func(error), wake func()) *applier {
+	durable, _ := machine.(DurableStateMachine)
 	return &applier{
-		ctx: ctx, machine: machine, fail: fail, wakeEngine: wake,
+		ctx: ctx, machine: machine, durable: durable, fail: fail, wakeEngine: wake,
 		turn: make(chan struct{}, 1), ready: make(chan struct{}, 1),
 	}
 }
@@ -70,7 +88,11 @@ func (a *applier) enqueue(t task) {
 	}
 	a.mu.Lock()
 	stopped := a.stopped
-	a.queue = append(a.queue, t)
+	// The batches that wait for a durable machine share one Commit.
+	mayShare := a.durable != nil && !stopped && len(a.queue) > 1
+	if !mayShare || !a.queue[len(a.queue)-1].absorb(&t) {
+		a.queue = append(a.queue, t)
+	}
 	a.bytes += t.bytes
 	a.mu.Unlock()
 	if stopped {
@@ -169,6 +191,9 @@ func (a *applier) execute(t *task) int {
 	defer a.unlockMachine()
 	if t.call != nil {
 		t.call(a.machine)
+		if a.ctx.Err() != nil {
+			return 0 // A Restore may have failed, and must not be committed.
+		}
 	}
 	for i, command := range t.commands {
 		if a.ctx.Err() != nil {
@@ -188,7 +213,19 @@ func (a *applier) execute(t *task) int {
 			t.proposals[i].done <- response{Outcome: succeeded, Result: append([]byte(nil), result...)}
 		}
 	}
+	a.commit(t.last)
 	return len(t.commands)
+}
+
+// commit ends a durable machine's transaction.
+func (a *applier) commit(p position) {
+	if a.durable == nil || p == (position{}) || p == a.committed {
+		return
+	}
+	a.committed = p
+	if err := a.durable.Commit([]byte(p.String())); err != nil {
+		a.fail(fmt.Errorf("DurableStateMachine.Commit at index %d: %w", p.index, err))
+	}
 }
 
 // firstUnapplied returns the lowest offset that is queued and not yet applied.
@@ -255,5 +292,5 @@ func (a *applier) unlockMachine() { <-a.turn }
 func (a *applier) waitForReaders() {
 	a.lockMachine()
 	defer a.unlockMachine()
-	a.machine = nil
+	a.machine, a.durable = nil, nil
 }

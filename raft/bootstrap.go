@@ -19,17 +19,41 @@ import (
 // peers. If one is in a cluster, the node joins that. Only if all are empty do they found one: a majority is
 // not enough, because two wiped members of three would start over while the third holds the data.
 
+// Found founds a cluster whose voters are [Config.Peers], for nodes with [Config.ExplicitFounding]. Call it
+// on one member when the cluster is set up, and not at every start. It waits until all the peers are running
+// with empty folders.
+//
+// If this node or one of its peers is in a cluster already, Found founds nothing and succeeds once this node
+// is a member. So it is safe to repeat after an error, which leaves open whether the cluster was founded.
+func (n *Node) Found(ctx context.Context) error {
+	if err := n.interrupted(ctx); err != nil {
+		return fmt.Errorf("raft: found: %w", err)
+	}
+	n.foundCalls.Add(1)
+	defer n.foundCalls.Add(-1)
+	for attempt := 0; n.quorum.Load() == nil; attempt++ {
+		if err := n.backOff(ctx, attempt); err != nil {
+			return fmt.Errorf("raft: found: %s: %w", *n.waitingFor.Load(), err)
+		}
+	}
+	return nil
+}
+
 // introduction is what a node tells about itself.
 type introduction struct {
 	Identity *identity `json:"identity"`
 	Peers    []Peer    `json:"peers"`
 	Applied  *uint64   `json:"applied,omitempty"` // Status.AppliedIndex; release 0.3.0 does not send it
+	Voters   []Peer    `json:"voters,omitempty"`  // Status.Voters; release 0.4.0 does not send it
 
 	err error // why the node did not answer, or is not the expected member
 }
 
 func (n *Node) introduce() *introduction {
-	return &introduction{Identity: n.identity.Load(), Peers: n.cfg.Peers, Applied: new(n.Status().AppliedIndex)}
+	s := n.Status()
+	return &introduction{
+		Identity: n.identity.Load(), Peers: n.cfg.Peers, Applied: &s.AppliedIndex, Voters: s.Voters,
+	}
 }
 
 func (n *Node) identify(ctx context.Context, p Peer) *introduction {
@@ -37,7 +61,7 @@ func (n *Node) identify(ctx context.Context, p Peer) *introduction {
 	defer cancel()
 	client := n.newClient(p.Addr)
 	defer client.Close()
-	resp := exchange(ctx, client, request{Op: opIdentify})
+	resp := exchange(ctx, client, request{Op: opIdentify, Caller: n.introduce()})
 	in := resp.Introduction
 	switch {
 	case in == nil || in.Identity == nil:
@@ -102,30 +126,39 @@ func (n *Node) recheckCluster() {
 	}
 }
 
-// planFounders returns the founders of the cluster that the peers are in, or of the one that they can found.
-func planFounders(peers []Peer, all []*introduction) (founders []founder, exists bool, err error) {
+// findCluster returns the identity of a peer that is in a cluster, or nil.
+func findCluster(all []*introduction) (member *identity, err error) {
 	for _, in := range all {
-		if in.err != nil || in.Identity.ClusterID == "" {
+		if in == nil || in.err != nil || in.Identity.ClusterID == "" {
 			continue
 		}
-		if exists && !slices.Equal(founders, in.Identity.Founders) {
-			return nil, false, errors.New("the peers belong to different clusters")
+		if member != nil && !slices.Equal(member.Founders, in.Identity.Founders) {
+			return nil, errors.New("the peers belong to different clusters")
 		}
-		founders, exists = in.Identity.Founders, true
+		member = in.Identity
 	}
-	if exists {
-		return founders, true, nil
+	return member, nil
+}
+
+// planFounders returns the founders of the cluster that the peers, of which none is in a cluster, can found.
+func (n *Node) planFounders(all []*introduction) (founders []founder, err error) {
+	if n.cfg.ExplicitFounding && n.foundCalls.Load() == 0 {
+		return nil, errors.New("no peer that answers is in a cluster, and Node.Found has not been called")
 	}
+	peers := n.cfg.Peers
 	for i, in := range all {
 		if in.err != nil {
-			return nil, false, fmt.Errorf("a new cluster can be created only when all its peers are available: %w", in.err)
+			return nil, fmt.Errorf("a new cluster can be created only when all its peers are available: %w", in.err)
 		}
 		if !slices.Equal(in.Peers, peers) {
-			return nil, false, fmt.Errorf("member %d has the peers %v, not %v", peers[i].ID, in.Peers, peers)
+			return nil, fmt.Errorf("member %d has the peers %v, not %v", peers[i].ID, in.Peers, peers)
+		}
+		if in.Identity.Import != n.identity.Load().Import {
+			return nil, fmt.Errorf("members %d and %d have not imported the same snapshot", n.cfg.ID, peers[i].ID)
 		}
 		founders = append(founders, founder{peers[i].ID, peers[i].Addr, in.Identity.Folder})
 	}
-	return founders, false, nil
+	return founders, nil
 }
 
 // bootstrap waits until the node can found or join a cluster, and formats its folder for that.
@@ -133,10 +166,18 @@ func (n *Node) bootstrap() error {
 	var previous []founder
 	warnAt := time.Now().Add(n.cfg.ElectionTimeout)
 	for attempt := 0; ; attempt++ {
-		founders, exists, err := planFounders(n.cfg.Peers, n.identifyPeers(n.ctx, n.cfg.Peers))
+		all := n.identifyPeers(n.ctx, n.cfg.Peers)
+		member, err := findCluster(append(all, n.invitation.Swap(nil)))
+		if member != nil {
+			return n.format(member.Founders, member.Import)
+		}
+		var founders []founder
+		if err == nil {
+			founders, err = n.planFounders(all)
+		}
 		// Two equal rounds prove that all these folders were empty at one moment.
-		if exists || err == nil && slices.Equal(founders, previous) {
-			return n.format(founders)
+		if err == nil && slices.Equal(founders, previous) {
+			return n.format(founders, n.identity.Load().Import)
 		}
 		previous = founders
 		if err == nil {
@@ -153,7 +194,8 @@ func (n *Node) bootstrap() error {
 	}
 }
 
-func (n *Node) format(founders []founder) error {
+// format makes the folder a member's of the cluster with these founders, which began with that import.
+func (n *Node) format(founders []founder, imported exportSummary) error {
 	id := *n.identity.Load()
 	hash := sha256.New()
 	var voters []kraft.Voter
@@ -162,16 +204,29 @@ func (n *Node) format(founders []founder) error {
 		voters = append(voters, Peer{ID: f.ID, Addr: f.Addr}.voter(f.Folder))
 	}
 	id.ClusterID, id.Founders = hex.EncodeToString(hash.Sum(nil)[:16]), founders
-	if !slices.ContainsFunc(founders, func(f founder) bool { return f.Folder == id.Folder }) {
-		voters = nil
-		n.cfg.Logger.Warn("joining an existing cluster with an empty folder, as a non-voter")
-	}
-	if err := quorum.Format(n.quorumConfig(&id), voters); err != nil {
+	if err := n.checkMachineCluster(&id); err != nil {
 		return err
 	}
+	var err error
+	switch {
+	case !id.isFounder() && !id.isImported():
+		n.cfg.Logger.Warn("joining an existing cluster with an empty folder, as a non-voter")
+		err = quorum.Format(n.quorumConfig(&id), nil)
+	case !id.isFounder() || id.Import != imported:
+		err = fmt.Errorf("%w: the peers are in a cluster that did not begin with the import in %s; "+
+			"import on all members, or empty the folder to join them", ErrWrongCluster, n.cfg.Dir)
+	case id.isImported():
+		err = n.formatFromImport(&id, voters)
+	default:
+		err = quorum.Format(n.quorumConfig(&id), voters)
+	}
+	if err != nil {
+		return err
+	}
+	id.Import = imported
 	if err := id.save(n.fs, n.cfg.Dir); err != nil {
 		return err
 	}
 	n.identity.Store(&id)
-	return nil
+	return n.removeImport()
 }

@@ -31,18 +31,26 @@ func (n *Node) Propose(ctx context.Context, command []byte) (result []byte, err 
 // must neither change the state nor call the Node. A machine that has its own locking may pass nil, and be
 // read after Read has returned.
 func (n *Node) Read(ctx context.Context, read func()) error {
+	if _, err := n.read(ctx, read); err != nil {
+		return fmt.Errorf("raft: read: %w", err)
+	}
+	return nil
+}
+
+// read returns the offset below which the machine had to reflect the log.
+func (n *Node) read(ctx context.Context, read func()) (end int64, err error) {
 	resp, _, err := n.callLeader(ctx, request{Op: opRead})
 	if err != nil {
-		return fmt.Errorf("raft: read: %w", err)
+		return 0, err
 	}
 	_, err = n.quorum.Load().Await(ctx, func(s quorum.Status) bool { return s.Applied >= resp.ReadOffset })
 	if errors.Is(err, quorum.ErrClosed) {
 		<-n.ctx.Done()
 	}
 	if err != nil || !n.applier.await(ctx, resp.ReadOffset) || !n.applier.view(ctx, read) {
-		return fmt.Errorf("raft: read: waiting for this node to catch up: %w", n.interrupted(ctx))
+		return 0, fmt.Errorf("waiting for this node to catch up: %w", n.interrupted(ctx))
 	}
-	return nil
+	return resp.ReadOffset, nil
 }
 
 // AddVoter promotes a non-voter. First [Open] it with an empty folder, and with itself and the current

@@ -70,6 +70,7 @@ type cluster struct {
 	faults   map[int]*vfs.Faults
 	nodes    map[int]*Node
 	states   map[int]*journal
+	stored   map[int]*storedJournal // the members in it have a durable machine
 }
 
 func host(id int) string { return fmt.Sprint("host", id) }
@@ -130,7 +131,11 @@ func (c *cluster) open(id int) error {
 	cfg, state := c.config, c.template
 	cfg.ID, cfg.Logger = id, slog.New(slog.NewTextHandler(c.Output(), nil)).With("node", id)
 	c.faults[id] = vfs.NewFaults(c.disks[id])
-	n, err := open(cfg, &state, c.faults[id], c.net.Host(host(id)))
+	var machine StateMachine = &state
+	if stored := c.stored[id]; stored != nil {
+		machine = stored.open(&state)
+	}
+	n, err := open(cfg, machine, c.faults[id], c.net.Host(host(id)))
 	if err == nil {
 		c.nodes[id], c.states[id] = n, &state
 	}

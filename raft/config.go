@@ -40,6 +40,9 @@ type Config struct {
 	// recognizes a folder of another cluster without asking the peers, and a node with an empty folder cannot
 	// join the wrong cluster.
 	Cluster string
+	// ExplicitFounding keeps a node with an empty folder from founding a cluster until [Node.Found] is called.
+	// It still joins one. Set it on every member, so that lost folders never lead to a new, empty cluster.
+	ExplicitFounding bool
 	// Listener accepts the other members' connections. By default the node listens on its address in Peers.
 	// The node closes it, even if Open fails. Without TLS, a member's first byte is always zero, which lets a
 	// Listener share its port with a text protocol.

@@ -15,6 +15,9 @@
 // it finds the leader, and waits through elections until its context ends, so give it a deadline. A command
 // is committed once a majority of the voters has synced it to disk. Safety does not depend on clocks.
 //
+// A [DurableStateMachine] keeps its own data on disk, and restarts without a replay. [Node.Export] and
+// [Import] back up and restore a cluster. [Node.WatchLeadership] and [Node.Progress] observe it.
+//
 // # Errors
 //
 // Every error of Propose, AddVoter, RemoveVoter and TransferLeadership matches, by [errors.Is], exactly one
@@ -27,14 +30,17 @@
 // A new cluster forms once all its peers are running. From then on a majority suffices, and the list of
 // voters is part of the replicated log.
 //
+// Peers that have all lost their folders look like a new cluster, and so does an empty node whose only peer
+// is itself. They stop with [ErrWrongCluster] when their old cluster calls them, but accept commands until
+// then. To rule that out, set [Config.ExplicitFounding], and call [Node.Found] once.
+//
 // A node that starts with an empty folder and finds a cluster among its peers joins as a non-voter: it
 // replicates the log and serves every call, but does not count toward a majority. [Node.AddVoter] promotes
 // it.
 //
 // A vote belongs to a folder. A member that lost its folder has forgotten what it acknowledged, so it too
 // comes back as a non-voter; call [Node.RemoveVoter] and then [Node.AddVoter] for it. For the same reason,
-// never start a member from an older copy of its folder: start it empty. Keep [Config.Peers] current, because
-// an empty node whose only peer is itself founds a new cluster.
+// never start a member from an older copy of its folder: start it empty.
 //
 // Those calls need a majority. If that is lost for good, as when one of two voters loses its folder,
 // [Recover] continues the cluster from a survivor's log.

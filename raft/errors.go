@@ -19,7 +19,8 @@ var (
 	ErrClosed = errors.New("node is closed")
 	// ErrTooLarge means that a command or its result exceeds [MaxCommandSize].
 	ErrTooLarge = errors.New("too large")
-	// ErrWrongCluster means that the node's folder and its configuration or peers are of different clusters.
+	// ErrWrongCluster means that the node's folder is of another cluster than its configuration, its peers or
+	// its durable state machine.
 	ErrWrongCluster = errors.New("folder belongs to another cluster")
 )
 

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/quorum"
@@ -27,6 +28,21 @@ type identity struct {
 	Name      string    `json:"clusterName"`
 	ClusterID string    `json:"clusterId,omitempty"`
 	Founders  []founder `json:"founders,omitempty"`
+
+	Import exportSummary `json:"import,omitzero"` // the snapshot with which the cluster began, or will begin
+}
+
+func (id *identity) isImported() bool { return id.Import != exportSummary{} }
+
+func (id *identity) isFounder() bool {
+	return slices.ContainsFunc(id.Founders, func(f founder) bool { return f.Folder == id.Folder })
+}
+
+func (id *identity) foundingPeers() (peers []Peer) {
+	for _, f := range id.Founders {
+		peers = append(peers, Peer{ID: f.ID, Addr: f.Addr})
+	}
+	return peers
 }
 
 // founder is one of a cluster's initial voters.

@@ -29,6 +29,8 @@ func (n *Node) execute(ctx context.Context, req request) response {
 	switch req.Op {
 	case opRead:
 		return read
+	case opProgress:
+		return n.describeProgress(ctx)
 	case opAddVoter:
 		return n.addVoter(ctx, req.Peer)
 	case opRemoveVoter:

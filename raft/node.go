@@ -28,6 +28,12 @@ type Node struct {
 	identity   atomic.Pointer[identity]
 	quorum     atomic.Pointer[quorum.Quorum] // nil until the node has founded or joined a cluster
 	waitingFor atomic.Pointer[string]        // why quorum is still nil
+	resumedAt  *position                     // of a durable machine at the start; nil if the machine was empty
+
+	foundCalls     atomic.Int32                 // how many calls of Found are waiting
+	foreignLeaders chan Peer                    // holds one leader of another cluster that has called this node
+	invitation     atomic.Pointer[introduction] // of a leader that called before the node had a cluster
+	metOldCluster  sync.Once
 
 	server       *server
 	forwarder    forwarder
@@ -45,7 +51,7 @@ type Node struct {
 
 // Open starts a member, and restores machine from the newest snapshot in its folder. It needs neither the
 // other members nor a leader to be up. The commands after the snapshot are applied once the node learns that
-// they are committed; [Node.Read] waits for that.
+// they are committed; [Node.Read] waits for that. A [DurableStateMachine] gets only what it lacks.
 //
 // If the folder is of another cluster, Open returns [ErrWrongCluster]. If that shows only when the peers come
 // up, the node stops then, with the same error.
@@ -56,7 +62,7 @@ func Open(cfg Config, machine StateMachine) (*Node, error) {
 func open(cfg Config, machine StateMachine, fsys vfs.FS, network transport.Network) (*Node, error) {
 	cfg.setDefaults()
 	n := &Node{
-		cfg: cfg, fs: fsys, network: network,
+		cfg: cfg, fs: fsys, network: network, foreignLeaders: make(chan Peer, 1),
 		engineCalls: make(chan struct{}, maxEngineCalls), done: make(chan struct{}),
 	}
 	n.ctx, n.stop = context.WithCancelCause(context.Background())
@@ -81,17 +87,27 @@ func (n *Node) start() (err error) {
 	if err := n.openFolder(); err != nil {
 		return err
 	}
+	if err := n.checkOldCluster(); err != nil {
+		return err
+	}
+	if err := n.loadImport(); err != nil {
+		return err
+	}
+	if n.resumedAt, err = loadPosition(n.applier.durable); err != nil {
+		return fmt.Errorf("DurableStateMachine.StoredPosition: %w", err)
+	}
 	if err := n.listen(); err != nil {
 		return err
 	}
 	n.tasks.Go(n.applier.run)
+	n.tasks.Go(n.watchForOldCluster)
 	switch {
 	case n.identity.Load().ClusterID != "":
 		var confirmed bool
 		if confirmed, err = n.checkCluster(); !confirmed {
 			n.tasks.Go(n.recheckCluster)
 		}
-	case len(n.cfg.Peers) == 1:
+	case len(n.cfg.Peers) == 1 && !n.cfg.ExplicitFounding:
 		err = n.bootstrap()
 	default:
 		return nil // The peers may not be running yet: supervise waits for them.
@@ -136,10 +152,16 @@ func (n *Node) listen() (err error) {
 }
 
 func (n *Node) startQuorum() error {
-	q, err := quorum.Open(n.quorumConfig(n.identity.Load()), &adapter{node: n})
+	id := n.identity.Load()
+	if err := n.checkMachineCluster(id); err != nil {
+		return err
+	}
+	machine := &adapter{node: n, ahead: n.resumedAt}
+	q, err := quorum.Open(n.quorumConfig(id), machine)
 	if err != nil {
 		return err
 	}
+	machine.quorum = q
 	snapshotEnd := q.Status().Snapshot
 	err = q.Start()
 	n.quorum.Store(q)
@@ -254,16 +276,20 @@ func (n *Node) Status() Status {
 		return out
 	}
 	s := q.Status()
-	if n.ctx.Err() == nil && (s.InSync || s.Role == kraft.Follower.String()) {
-		out.Leader = int(s.Leader)
-	}
+	out.Leader = n.leadershipOf(s).Leader
 	for _, v := range q.Voters() {
 		out.Voters = append(out.Voters, peerOf(v))
 	}
 	out.Term, out.IsVoter, out.Voters = uint64(s.Epoch), !s.Observer, sortedPeers(out.Voters)
-	lastBefore := func(end int64) uint64 { return uint64(max(end-1, 0)) }
 	out.CommitIndex, out.SnapshotIndex = lastBefore(s.HighWatermark), lastBefore(s.Snapshot)
 	out.LastIndex, out.LastTerm = lastBefore(s.LogEnd), uint64(s.LastEpoch)
 	out.AppliedIndex = lastBefore(min(s.Applied, n.applier.firstUnapplied()))
+	if n.resumedAt != nil {
+		out.AppliedIndex = max(out.AppliedIndex, uint64(n.resumedAt.index))
+		out.CommitIndex = max(out.CommitIndex, out.AppliedIndex)
+	}
 	return out
 }
+
+// lastBefore returns the last index below an offset, or 0.
+func lastBefore(end int64) uint64 { return uint64(max(end-1, 0)) }

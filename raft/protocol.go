@@ -25,6 +25,7 @@ const (
 	opAddVoter    operation = "addVoter"
 	opRemoveVoter operation = "removeVoter"
 	opTransfer    operation = "transfer"
+	opProgress    operation = "progress"
 )
 
 type request struct {
@@ -32,6 +33,8 @@ type request struct {
 	ClusterID string    `json:"clusterId,omitempty"`
 	Command   []byte    `json:"command,omitempty"`
 	Peer      Peer      `json:"peer,omitzero"`
+
+	Caller *introduction `json:"caller,omitempty"` // with opIdentify
 }
 
 type response struct {
@@ -40,6 +43,7 @@ type response struct {
 	Result       []byte        `json:"result,omitempty"`
 	ReadOffset   int64         `json:"readOffset,omitempty"` // a read must see the log below it
 	Introduction *introduction `json:"introduction,omitempty"`
+	Progress     []Progress    `json:"progress,omitempty"`
 	// NotLeader says that the sender should dial again: the leader's name may have led to another node.
 	NotLeader bool `json:"notLeader,omitempty"`
 }

@@ -16,7 +16,7 @@ import (
 //     [Status.LastIndex]. It may be a non-voter.
 //  2. Close all members.
 //  3. Call Recover for that member alone, and open it.
-//  4. Open the others with empty folders, and call [Node.AddVoter] for each.
+//  4. Open the others with empty folders and state machines, and call [Node.AddVoter] for each.
 //
 // Never start the other members from their old folders: a majority of them would go on as a second cluster.
 // Recover may be repeated if it fails or is interrupted.
@@ -27,7 +27,7 @@ func Recover(cfg Config) error {
 	return nil
 }
 
-func recoverFolder(cfg Config, fsys vfs.FS) (err error) {
+func recoverFolder(cfg Config, fsys vfs.FS) error {
 	cfg.setDefaults()
 	if err := cfg.validate(); err != nil {
 		return err
@@ -35,6 +35,14 @@ func recoverFolder(cfg Config, fsys vfs.FS) (err error) {
 	if !quorum.HasLog(fsys, cfg.Dir) {
 		return fmt.Errorf("%s holds no log", cfg.Dir)
 	}
+	return withFolder(cfg, fsys, func(n *Node) error {
+		id := n.identity.Load()
+		return quorum.MakeSoleVoter(n.quorumConfig(id), cfg.self().voter(id.Folder))
+	})
+}
+
+// withFolder calls fn with a node that has locked its folder, and does not run.
+func withFolder(cfg Config, fsys vfs.FS, fn func(*Node) error) (err error) {
 	n := &Node{cfg: cfg, fs: fsys}
 	err = n.openFolder()
 	if n.lock != nil {
@@ -43,6 +51,5 @@ func recoverFolder(cfg Config, fsys vfs.FS) (err error) {
 	if err != nil {
 		return err
 	}
-	id := n.identity.Load()
-	return quorum.MakeSoleVoter(n.quorumConfig(id), cfg.self().voter(id.Folder))
+	return fn(n)
 }

@@ -145,6 +145,9 @@ func (s *server) handle(req kmsg.Request, reply func(kmsg.Response)) error {
 		}
 		reply(&kmsg.EnvelopeResponse{ResponseData: data})
 	default:
+		if begin, ok := req.(*kmsg.BeginQuorumEpochRequest); ok {
+			s.node.noteLeader(begin)
+		}
 		if q := s.node.quorum.Load(); q != nil {
 			q.Handle(quorum.RaftRequest{Request: req, Reply: reply})
 		} else {
@@ -162,6 +165,7 @@ func (s *server) handleCall(data []byte) response {
 	case err != nil:
 		return failure(rejected, "malformed request: %v", err)
 	case req.Op == opIdentify:
+		n.meetCaller(req.Caller)
 		return response{Outcome: succeeded, Introduction: n.introduce()}
 	case n.quorum.Load() == nil || req.ClusterID != n.identity.Load().ClusterID:
 		resp := failure(retriable, "the node at the leader's address is starting, or belongs to another cluster")

@@ -5,7 +5,7 @@ import "io"
 // StateMachine is the state that a cluster replicates.
 //
 // It must be empty when it is passed to [Open]: the node rebuilds it from the newest snapshot and the
-// commands after that. So a machine that keeps its state on disk need not sync it.
+// commands after that. A [DurableStateMachine] keeps its state between runs instead.
 //
 // Its methods are called one at a time, and never while a function passed to [Node.Read] runs, so it needs
 // no lock of its own. They must not call any method of the Node but Status. They may take long: the node
@@ -34,4 +34,29 @@ type StateMachine interface {
 	// called by Open, and when the node has fallen behind the leader's log. r streams from disk, and its
 	// checksums have been verified. An error stops this node.
 	Restore(r io.Reader) error
+}
+
+// DurableStateMachine is a StateMachine that keeps its state on disk, and resumes from there. After [Open] it
+// gets only the commands that it lacks, and Restore only if it is behind the newest snapshot.
+//
+// Apply and Restore make their changes in a transaction, which Commit ends. All three are called on one
+// goroutine, and neither Snapshot nor a read runs before that Commit. If the node stops first, the machine
+// must discard the changes. A Restore that is too large for a transaction can erase the stored position
+// first, and write in several steps. The machine must then empty itself if it starts without a position.
+//
+// The node stops if the machine holds another cluster's data. It also stops if the machine has commands that
+// the cluster has lost, unless a newer snapshot replaces them.
+type DurableStateMachine interface {
+	StateMachine
+
+	// Commit stores the changes since the previous Commit, if any, together with position: a crash must leave
+	// both or neither. It need not sync, because the node repeats what a crash has undone.
+	//
+	// position holds the applied index, its term and the cluster's ID, in under 100 bytes. The machine may keep
+	// the slice. An error stops this node.
+	Commit(position []byte) error
+
+	// StoredPosition returns the position that is stored with the state, or nil if the machine is empty. Open
+	// calls it once, before any other method.
+	StoredPosition() ([]byte, error)
 }

@@ -1,0 +1,134 @@
+package raft
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+)
+
+// A cluster can grow beyond the Config.Peers of its founders. If they then lose their folders, they find no
+// cluster among their peers, and found a second one. But the old cluster still counts them as voters, and
+// calls them:
+//
+//   - Its leader sends BeginQuorumEpoch, as every release does. The node calls back for an introduction.
+//   - Without a leader, its members introduce themselves to all voters.
+//
+// A founder that meets its old cluster stops, and writes oldClusterFile so that a restart does not bring the
+// second cluster back. A node that has founded nothing yet joins a leader that calls it.
+const oldClusterFile = "met-old-cluster"
+
+// noteLeader passes a leader of another cluster on to watchForOldCluster.
+func (n *Node) noteLeader(r *kmsg.BeginQuorumEpochRequest) {
+	foreign := r.ClusterID != nil && *r.ClusterID != n.identity.Load().ClusterID
+	complete := len(r.LeaderEndpoints) > 0 && len(r.Topics) > 0 && len(r.Topics[0].Partitions) > 0
+	if !foreign || !complete || int(r.VoterID) != n.cfg.ID {
+		return
+	}
+	at := r.LeaderEndpoints[0]
+	addr := net.JoinHostPort(at.Host, strconv.Itoa(int(at.Port)))
+	select {
+	case n.foreignLeaders <- Peer{ID: int(r.Topics[0].Partitions[0].LeaderID), Addr: addr}:
+	default: // It will call again.
+	}
+}
+
+// watchForOldCluster runs until the node stops.
+func (n *Node) watchForOldCluster() {
+	ticker := time.NewTicker(n.cfg.ElectionTimeout)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-n.ctx.Done():
+			return
+		case leader := <-n.foreignLeaders:
+			n.meetLeader(n.identify(n.ctx, leader))
+		case <-ticker.C:
+			if q := n.quorum.Load(); q != nil && !q.Status().InSync {
+				n.identifyPeers(n.ctx, n.Status().Voters)
+			}
+		}
+	}
+}
+
+// isOldCluster reports whether in comes from another cluster of the same name, in which this node's ID and
+// address are a voter's. A cluster that only reaches this node through a stale DNS name is no such cluster.
+func (n *Node) isOldCluster(in *introduction, voters []Peer) bool {
+	other := in.Identity
+	if other == nil || other.ClusterID == "" || other.ClusterID == n.identity.Load().ClusterID {
+		return false
+	}
+	return other.Name == n.cfg.Cluster && slices.Contains(voters, *n.cfg.self())
+}
+
+func (n *Node) meetLeader(in *introduction) {
+	if in.err != nil {
+		return
+	}
+	voters := in.Voters
+	if voters == nil { // The leader runs an earlier release. These are the addresses that it does tell.
+		voters = slices.Concat(in.Peers, in.Identity.foundingPeers())
+	}
+	switch own := n.identity.Load(); {
+	case !n.isOldCluster(in, voters):
+	case own.ClusterID == "":
+		n.invitation.Store(in)
+	case own.isFounder() && slices.Contains(own.foundingPeers(), *n.cfg.self()):
+		// A folder that was founded at another address is merely misplaced, which checkCluster reports.
+		n.stopForOldCluster(in)
+	}
+}
+
+// meetCaller handles a member that introduces itself. It may be all that is left of a cluster that was given
+// up. So it does not stop a cluster that has its own voter with that ID, has changed its voters, or was
+// imported: those show that somebody wanted the new cluster.
+func (n *Node) meetCaller(in *introduction) {
+	if in == nil || !n.isOldCluster(in, in.Voters) {
+		return
+	}
+	own, voters := n.identity.Load(), n.Status().Voters
+	replaced := slices.ContainsFunc(voters, func(p Peer) bool { return p.ID == in.Identity.ID })
+	wanted := replaced || own.isImported() || !slices.Equal(voters, own.foundingPeers())
+	if own.isFounder() && !wanted {
+		n.stopForOldCluster(in)
+	}
+}
+
+func (n *Node) stopForOldCluster(in *introduction) {
+	n.metOldCluster.Do(func() {
+		witness := fmt.Sprintf("member %d of cluster %s", in.Identity.ID, in.Identity.ClusterID)
+		n.stop(n.oldClusterError(witness))
+		if err := vfs.WriteFile(n.fs, n.oldClusterPath(), []byte(witness)); err != nil {
+			n.cfg.Logger.Error("cannot record that this node has founded a second cluster", "error", err)
+		}
+	})
+}
+
+// checkOldCluster fails if the node has met its old cluster in an earlier run.
+func (n *Node) checkOldCluster() error {
+	witness, err := vfs.ReadFile(n.fs, n.oldClusterPath())
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
+		return err
+	}
+	return n.oldClusterError(string(witness))
+}
+
+func (n *Node) oldClusterPath() string { return filepath.Join(n.cfg.Dir, oldClusterFile) }
+
+func (n *Node) oldClusterError(witness string) error {
+	return fmt.Errorf("%w: this node has founded a second cluster, while %s still counts it as a voter; "+
+		"to rejoin, start it with an empty folder and the current members in Config.Peers; "+
+		"to keep the second cluster, stop the members of the first and delete %s",
+		ErrWrongCluster, witness, n.oldClusterPath())
+}

@@ -1,0 +1,148 @@
+package raft
+
+import (
+	"context"
+	"testing"
+	"time"
+)
+
+func firstMembers(count int) (peers []Peer) {
+	for id := range count {
+		peers = append(peers, member(id+1))
+	}
+	return peers
+}
+
+// grow founds a cluster of c.config.Peers, and adds members that the founders' configuration does not list.
+func (c *cluster) grow(voters, size int) {
+	founders := c.config.Peers
+	for _, p := range founders {
+		c.start(p.ID)
+	}
+	c.must(c.nodes[1].Found(c.ctx()))
+	c.propose(1, "a")
+	for id := len(founders) + 1; id <= size; id++ {
+		c.config.Peers = firstMembers(id)
+		c.start(id)
+		if id <= voters {
+			c.must(c.nodes[1].AddVoter(c.ctx(), member(id)))
+		}
+		c.expect(id, "a")
+	}
+	c.config.Peers = founders
+}
+
+func (c *cluster) emptyFounders() {
+	for _, p := range c.config.Peers {
+		c.stop(p.ID)
+		delete(c.disks, p.ID)
+	}
+}
+
+func TestEmptiedFounderStops(t *testing.T) {
+	for name, tc := range map[string]struct{ founders, voters, size int }{
+		"the others have a leader": {1, 3, 3},
+		"one voter is left":        {1, 2, 2},
+		"a non-voter is left":      {1, 1, 2},
+		"two founders of five":     {2, 5, 5},
+		"three founders of five":   {3, 5, 5},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withCluster(t, tc.founders, func(c *cluster) {
+				c.grow(tc.voters, tc.size)
+				c.emptyFounders()
+				for _, p := range c.config.Peers {
+					for other := tc.founders + 1; other <= tc.size; other++ {
+						c.net.Partition(host(p.ID), host(other))
+					}
+					c.start(p.ID)
+				}
+				time.Sleep(5 * time.Second)
+				c.net.Heal()
+				for _, p := range c.config.Peers {
+					wantError(c, c.failureOf(p.ID), "founded a second cluster", ErrWrongCluster)
+					wantError(c, c.open(p.ID), "founded a second cluster", ErrWrongCluster)
+				}
+				for id := tc.founders + 1; id <= tc.size; id++ {
+					c.must(c.nodes[id].Err())
+					c.stop(id)
+				}
+				c.must(c.disks[1].Remove(c.nodes[1].oldClusterPath()))
+				c.start(1)
+			})
+		})
+	}
+}
+
+func TestEmptiedFounderStopsForALeaderOfAnEarlierRelease(t *testing.T) {
+	withCluster(t, 1, func(c *cluster) {
+		c.grow(2, 2)
+		in := c.nodes[2].introduce()
+		in.Voters = nil
+		c.stop(2)
+		c.emptyFounders()
+		c.start(1)
+		c.nodes[1].meetLeader(in)
+		wantError(c, c.failureOf(1), "founded a second cluster", ErrWrongCluster)
+	})
+}
+
+func TestWantedClusterIsNotStopped(t *testing.T) {
+	for name, tc := range map[string]struct {
+		size    int
+		prepare func(*cluster)
+	}{
+		"another name":            {3, func(c *cluster) { c.config.Cluster = "other" }},
+		"another name, no leader": {2, func(c *cluster) { c.config.Cluster = "other" }},
+		"imported, no leader":     {2, func(c *cluster) { c.must(c.importInto(1, exportOf("a"))) }},
+		"a stale DNS name": {3, func(c *cluster) {
+			listener, err := c.net.Host(host(1)).Listen(member(1).Addr)
+			c.must(err)
+			c.config.Listener, c.config.Peers = listener, []Peer{{ID: 1, Addr: "other:7000"}}
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withCluster(t, 1, func(c *cluster) {
+				c.grow(tc.size, tc.size)
+				c.emptyFounders()
+				tc.prepare(c)
+				c.start(1)
+				time.Sleep(20 * time.Second)
+				c.propose(1, "b")
+			})
+		})
+	}
+}
+
+func TestExplicitFounding(t *testing.T) {
+	withCluster(t, 3, func(c *cluster) {
+		c.config.ExplicitFounding = true
+		c.start(1, 2)
+		wantError(c, c.nodes[2].Found(c.ctx()), "member 3 does not answer", context.DeadlineExceeded)
+		c.start(3)
+		wantError(c, c.tryPropose(2, "x"), "Found has not been called", ErrNotApplied)
+		c.must(c.nodes[2].Found(c.ctx()))
+		c.propose(1, "a")
+		for id, n := range c.nodes {
+			c.must(n.Found(c.ctx()))
+			c.expect(id, "a")
+			if !n.Status().IsVoter {
+				c.Errorf("member %d is no voter", id)
+			}
+		}
+	})
+}
+
+func TestEmptiedExplicitFounderRejoins(t *testing.T) {
+	withCluster(t, 1, func(c *cluster) {
+		c.config.ExplicitFounding = true
+		c.grow(3, 3)
+		c.emptyFounders()
+		c.start(1)
+		c.propose(1, "b")
+		c.must(c.nodes[1].RemoveVoter(c.ctx(), 1))
+		c.must(c.nodes[1].AddVoter(c.ctx(), member(1)))
+		c.stop(2)
+		c.expect(1, "a", "b")
+	})
+}
