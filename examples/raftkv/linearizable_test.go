@@ -1,4 +1,4 @@
-//go:build unix
+//go:build linux
 
 package main
 
@@ -17,6 +17,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -36,9 +37,12 @@ const patience = 2 * time.Minute
 // TestMain lets the test binary act as a server process.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "server" {
+		self, _ := parseMember(os.Args[len(os.Args)-1])
+		useResolver(self.ID)
 		main()
 		return
 	}
+	useResolver(0)
 	os.Exit(m.Run())
 }
 
@@ -66,6 +70,8 @@ var registers = porcupine.Model{
 type cluster struct {
 	t         *testing.T
 	dir       string
+	store     string
+	network   network
 	addresses []raft.Peer // of members 1 to 4
 	members   []raft.Peer // those in use
 	processes map[int]*exec.Cmd
@@ -75,13 +81,19 @@ type cluster struct {
 	history []porcupine.Operation
 }
 
-func newCluster(t *testing.T) *cluster {
-	c := &cluster{t: t, dir: t.TempDir(), processes: map[int]*exec.Cmd{}, began: time.Now()}
+func newCluster(t *testing.T, store string) *cluster {
+	c := &cluster{t: t, dir: t.TempDir(), store: store, processes: map[int]*exec.Cmd{}, began: time.Now()}
 	// These ports are below the ephemeral range, so no connection takes one while its server is down.
 	for port := 16000 + rand.IntN(10000); len(c.addresses) < 4 && port < 32000; port++ {
-		if l, err := net.Listen("tcp", fmt.Sprint("localhost:", port)); err == nil {
+		if l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port)); err == nil {
 			l.Close()
-			c.addresses = append(c.addresses, raft.Peer{ID: len(c.addresses) + 1, Addr: fmt.Sprint("localhost:", port)})
+			id := len(c.addresses) + 1
+			c.addresses = append(c.addresses, raft.Peer{ID: id, Addr: fmt.Sprint(hostOf(id), ":", port)})
+		}
+	}
+	for _, from := range c.addresses {
+		for _, to := range c.addresses {
+			c.network.startRelay(t, from, to)
 		}
 	}
 	c.members = slices.Clone(c.addresses[:3])
@@ -117,7 +129,7 @@ func (c *cluster) start(members ...raft.Peer) {
 		log, err := os.OpenFile(c.path(m)+".log", os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 		must(c.t, err)
 		cmd := exec.Command(os.Args[0], "server", "-dir", c.path(m), "-snapshot-bytes=2000", "-segment-bytes=4000",
-			"-election-timeout=500ms", entries(c.members...), entries(m))
+			"-election-timeout=500ms", "-store", c.store, entries(c.members...), entries(m))
 		cmd.Stderr = log
 		must(c.t, errors.Join(cmd.Start(), log.Close()))
 		c.processes[m.ID] = cmd
@@ -234,6 +246,27 @@ func (c *cluster) pause(m raft.Peer, round int) {
 	must(c.t, process.Signal(syscall.SIGCONT))
 }
 
+// partition cuts a member off while the others change a key. A read of that key and a set, which reach only
+// that member, must wait until the links are mended.
+func (c *cluster) partition(m raft.Peer, round int) {
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	c.network.setCut(true, m, c.others(m))
+	defer c.network.setCut(false, m, c.others(m))
+	var answered atomic.Bool
+	call := func(op operation) {
+		c.recordThrough(op, m)
+		answered.Store(true)
+	}
+	calls.Go(func() { call(operation{set: true, key: "key0", value: fmt.Sprint("cut off ", round)}) })
+	c.recordThrough(operation{set: true, key: "partitioned", value: fmt.Sprint(round)}, c.others(m)...)
+	calls.Go(func() { call(operation{key: "partitioned"}) })
+	c.awaitOperations(50)
+	if answered.Load() {
+		c.t.Errorf("member %d answered without a majority", m.ID)
+	}
+}
+
 func (c *cluster) replaceLeader() {
 	old, added := c.addresses[c.status().Leader-1], c.addresses[3]
 	c.members = append(c.members, added)
@@ -249,13 +282,21 @@ func (c *cluster) injectFault(round int, rng *rand.Rand) {
 	if rng.IntN(2) == 0 {
 		victim = c.addresses[c.status().Leader-1]
 	}
-	switch round % 5 {
+	switch round % 7 {
 	case 0, 2:
 		c.kill(victim)
 		c.awaitOperations(rng.IntN(300))
 		c.start(victim)
-	case 1, 3:
+	case 1:
+		c.partition(c.addresses[c.status().Leader-1], round)
+	case 3:
 		c.pause(victim, round)
+	case 5:
+		c.partition(victim, round)
+	case 6: // One link is cut, and the third member reaches both its ends.
+		c.network.setCut(true, victim, c.others(victim)[:1])
+		c.awaitOperations(200)
+		c.network.setCut(false, victim, c.others(victim))
 	default:
 		majority := [][]raft.Peer{c.members, c.others(victim)}[rng.IntN(2)]
 		c.kill(majority...)
@@ -264,8 +305,34 @@ func (c *cluster) injectFault(round int, rng *rand.Rand) {
 	c.awaitOperations(rng.IntN(100))
 }
 
+func TestBoltRestartsWithoutAReplay(t *testing.T) {
+	c := newCluster(t, "pebble")
+	for i := range 30 {
+		c.command("client", entries(c.members...), "key", fmt.Sprint(i))
+	}
+	c.store = "bbolt"
+	for _, wantReplay := range []bool{true, false} { // The first start fills the new files.
+		c.kill(c.members...)
+		c.start(c.members...)
+		for _, m := range c.members {
+			value := c.command("client", entries(m), "key")
+			var s serverStatus
+			must(t, json.Unmarshal([]byte(c.command("status", entries(m))), &s))
+			if replayed := s.Applies+s.Restores > 0; value != "29" || replayed != wantReplay {
+				t.Errorf("the key has %q, and the status is %+v", value, s)
+			}
+		}
+	}
+}
+
 func TestLinearizable(t *testing.T) {
-	c := newCluster(t)
+	for _, store := range []string{"pebble", "bbolt"} {
+		t.Run(store, func(t *testing.T) { testLinearizable(t, store) })
+	}
+}
+
+func testLinearizable(t *testing.T, store string) {
+	c := newCluster(t, store)
 	c.command("client", entries(c.members...), "hello", "world")
 	ctx, stop := context.WithCancel(t.Context())
 	var clients sync.WaitGroup

@@ -1,4 +1,5 @@
-// Raftkv is a replicated key-value store on Pebble, and its client. It shows how to use package raft.
+// Raftkv is a replicated key-value store on Pebble or bbolt, and its client. It shows how to use package
+// raft.
 package main
 
 import (

@@ -24,9 +24,15 @@ const requestTimeout = 2 * time.Second
 
 var errBadRequest = errors.New("bad request")
 
-func parseServerArgs(args []string) (cfg raft.Config, self raft.Peer, err error) {
+type serverConfig struct {
+	raft.Config
+	store string
+}
+
+func parseServerArgs(args []string) (cfg serverConfig, self raft.Peer, err error) {
 	flags := flag.NewFlagSet("raftkv server", flag.ContinueOnError)
 	flags.StringVar(&cfg.Dir, "dir", "", "data folder (default raftkv-ID)")
+	flags.StringVar(&cfg.store, "store", "pebble", "pebble, which every start rebuilds, or bbolt, which is kept")
 	flags.Int64Var(&cfg.SnapshotBytes, "snapshot-bytes", 64<<20, "growth of the log between snapshots")
 	flags.DurationVar(&cfg.SnapshotInterval, "snapshot-interval", time.Hour, "longest time between snapshots")
 	flags.Int64Var(&cfg.SegmentBytes, "segment-bytes", 64<<20, "size of a log file")
@@ -48,6 +54,19 @@ func parseServerArgs(args []string) (cfg raft.Config, self raft.Peer, err error)
 	return cfg, self, err
 }
 
+// openStore returns the store, and the same store as the node must see it.
+func openStore(cfg *serverConfig) (*store, raft.StateMachine, error) {
+	switch cfg.store {
+	case "pebble":
+		s, err := openPebbleStore(filepath.Join(cfg.Dir, "raftkv.pebble"))
+		return s, s, err
+	case "bbolt":
+		s, err := openBoltStore(filepath.Join(cfg.Dir, "raftkv.bbolt"))
+		return s.store, s, err
+	}
+	return nil, nil, fmt.Errorf("-store must be pebble or bbolt, not %q", cfg.store)
+}
+
 func runServer(ctx context.Context, args []string) error {
 	cfg, self, err := parseServerArgs(args)
 	if err != nil {
@@ -61,13 +80,13 @@ func runServer(ctx context.Context, args []string) error {
 	members, clients := splitListener(listener)
 	cfg.Listener = members
 
-	kv, err := openStore(filepath.Join(cfg.Dir, "raftkv.pebble"))
+	kv, machine, err := openStore(&cfg)
 	if err != nil {
 		return err
 	}
-	node, err := raft.Open(cfg, kv)
+	node, err := raft.Open(cfg.Config, machine)
 	if err != nil {
-		return errors.Join(err, kv.db.Close())
+		return errors.Join(err, kv.db.close())
 	}
 	web := &http.Server{Handler: (&server{node, kv}).routes(), ReadTimeout: time.Minute}
 	failed := make(chan error, 1)
@@ -78,7 +97,7 @@ func runServer(ctx context.Context, args []string) error {
 	case <-node.Done():
 	case err = <-failed:
 	}
-	return errors.Join(err, node.Close(), node.Err(), web.Close(), kv.db.Close())
+	return errors.Join(err, node.Close(), node.Err(), web.Close(), kv.db.close())
 }
 
 // server answers clients over HTTP. It need not know who leads: the node forwards what it must.
@@ -128,8 +147,13 @@ func (s *server) openSession(ctx context.Context, _ *http.Request) ([]byte, erro
 	return s.node.Propose(ctx, []byte{opOpenSession})
 }
 
+type serverStatus struct {
+	raft.Status
+	Applies, Restores int64 // how often this process has called these methods of the store
+}
+
 func (s *server) status(context.Context, *http.Request) ([]byte, error) {
-	return json.Marshal(s.node.Status())
+	return json.Marshal(serverStatus{s.node.Status(), s.store.applies.Load(), s.store.restores.Load()})
 }
 
 func (s *server) changeMember(ctx context.Context, r *http.Request) ([]byte, error) {

@@ -26,11 +26,13 @@ func newSessionTable(sessions []session) *sessionTable {
 	return t
 }
 
-func (t *sessionTable) add(s session) {
+func (t *sessionTable) add(s session) (evicted *session) {
 	t.byID[s.ID] = t.byAge.PushBack(&s)
 	if len(t.byID) > maxSessions {
-		delete(t.byID, t.byAge.Remove(t.byAge.Front()).(*session).ID)
+		evicted = t.byAge.Remove(t.byAge.Front()).(*session)
+		delete(t.byID, evicted.ID)
 	}
+	return evicted
 }
 
 // use returns nil for an unknown session.

@@ -4,12 +4,10 @@ import (
 	"encoding/binary"
 	"encoding/gob"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
 	"strconv"
-
-	"github.com/cockroachdb/pebble/v2"
+	"sync/atomic"
 )
 
 // The first byte of a command.
@@ -36,46 +34,56 @@ const keyPrefix = 'k'
 
 func storedKey(key []byte) []byte { return append([]byte{keyPrefix}, key...) }
 
-// store is the raft.StateMachine. The Raft log and snapshots make it durable, so Pebble runs without its own
-// write-ahead log, and is emptied and rebuilt at every start.
-type store struct {
-	db       *pebble.DB
-	sessions *sessionTable
+// database is where a store keeps its data: see pebble.go and bolt.go.
+type database interface {
+	get(key []byte) ([]byte, error)
+	set(key, value []byte) error
+	saveSession(s session) error // as the most recently used one
+	deleteSession(id uint64) error
+	clear() error
+	capture() scanFunc
+	close() error
 }
 
-func openStore(dir string) (*store, error) {
-	db, err := pebble.Open(dir, &pebble.Options{DisableWAL: true})
-	if err != nil {
-		return nil, fmt.Errorf("opening %s: %w", dir, err)
-	}
-	s := &store{db: db}
-	if err := s.reset(nil); err != nil {
-		return nil, errors.Join(err, db.Close())
-	}
-	return s, nil
+// scanFunc visits the pairs as they were when they were captured. It must be called exactly once.
+type scanFunc func(visit func(pair) error) error
+
+// store is the raft.StateMachine.
+type store struct {
+	db       database
+	sessions *sessionTable
+
+	applies, restores atomic.Int64 // the calls since the process started
 }
 
 func (s *store) reset(sessions []session) error {
 	s.sessions = newSessionTable(sessions)
-	return s.db.DeleteRange([]byte{keyPrefix}, []byte{keyPrefix + 1}, pebble.NoSync)
+	if err := s.db.clear(); err != nil {
+		return err
+	}
+	for _, session := range sessions {
+		if err := s.db.saveSession(session); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-func (s *store) get(key string) ([]byte, error) {
-	value, closer, err := s.db.Get(storedKey([]byte(key)))
-	if errors.Is(err, pebble.ErrNotFound) {
-		return nil, errNotFound
+func (s *store) get(key string) ([]byte, error) { return s.db.get(storedKey([]byte(key))) }
+
+func (s *store) openSession(id uint64) error {
+	if evicted := s.sessions.add(session{ID: id}); evicted != nil {
+		if err := s.db.deleteSession(evicted.ID); err != nil {
+			return err
+		}
 	}
-	if err != nil {
-		return nil, err
-	}
-	defer closer.Close()
-	return slices.Clone(value), nil
+	return s.db.saveSession(session{ID: id})
 }
 
 func (s *store) Apply(index uint64, command []byte) ([]byte, error) {
+	s.applies.Add(1)
 	if len(command) == 1 && command[0] == opOpenSession {
-		s.sessions.add(session{ID: index})
-		return strconv.AppendUint(nil, index, 10), nil
+		return strconv.AppendUint(nil, index, 10), s.openSession(index)
 	}
 	var h setHeader
 	n, _ := binary.Decode(command, binary.BigEndian, &h) // A short command leaves h zero.
@@ -87,11 +95,13 @@ func (s *store) Apply(index uint64, command []byte) ([]byte, error) {
 	switch {
 	case session == nil:
 		return []byte("the session has expired; an earlier attempt may have set the key"), nil
-	case h.Sequence <= session.Sequence:
-		return nil, nil
+	case h.Sequence > session.Sequence:
+		session.Sequence = h.Sequence
+		if err := s.db.set(storedKey(body[:h.KeyLength]), body[h.KeyLength:]); err != nil {
+			return nil, err
+		}
 	}
-	session.Sequence = h.Sequence
-	return nil, s.db.Set(storedKey(body[:h.KeyLength]), body[h.KeyLength:], pebble.NoSync)
+	return nil, s.db.saveSession(*session)
 }
 
 // A snapshot is a gob stream: the sessions, and then one pair for each key.
@@ -99,21 +109,16 @@ type pair struct{ Key, Value []byte }
 
 func (s *store) Snapshot() func(io.Writer) error {
 	sessions := s.sessions.all()
-	keys, err := s.db.NewIter(nil) // An iterator does not see later writes.
+	scan := s.db.capture()
 	return func(w io.Writer) error {
-		if err != nil {
-			return err
-		}
 		out := gob.NewEncoder(w)
-		err = out.Encode(sessions)
-		for keys.First(); keys.Valid() && err == nil; keys.Next() {
-			err = out.Encode(pair{keys.Key(), keys.Value()})
-		}
-		return errors.Join(err, keys.Close())
+		err := out.Encode(sessions)
+		return errors.Join(err, scan(func(p pair) error { return out.Encode(p) }))
 	}
 }
 
 func (s *store) Restore(r io.Reader) error {
+	s.restores.Add(1)
 	in := gob.NewDecoder(r)
 	var sessions []session
 	if err := in.Decode(&sessions); err != nil {
@@ -129,7 +134,7 @@ func (s *store) Restore(r io.Reader) error {
 		} else if err != nil {
 			return err
 		}
-		if err := s.db.Set(p.Key, p.Value, pebble.NoSync); err != nil {
+		if err := s.db.set(p.Key, p.Value); err != nil {
 			return err
 		}
 	}

@@ -16,9 +16,9 @@ func must(t *testing.T, err error) {
 }
 
 func newStore(t *testing.T) *store {
-	s, err := openStore(t.TempDir())
+	s, err := openPebbleStore(t.TempDir())
 	must(t, err)
-	t.Cleanup(func() { must(t, s.db.Close()) })
+	t.Cleanup(func() { must(t, s.db.close()) })
 	return s
 }
 
@@ -81,11 +81,12 @@ func TestTruncatedCommandIsRefused(t *testing.T) {
 
 func TestBadCommandLines(t *testing.T) {
 	for line, want := range map[string]string{
-		"":                                   "usage",
-		"client localhost:1:1":               "usage",
-		"client localhost:1 k":               "not host:port:id",
-		"server localhost:1:1":               "usage",
-		"server localhost:1:1 localhost:2:2": "not in the member list",
+		"": "usage",
+		"server -store=x localhost:0:1 localhost:0:1": "pebble or bbolt",
+		"client localhost:1:1":                        "usage",
+		"client localhost:1 k":                        "not host:port:id",
+		"server localhost:1:1":                        "usage",
+		"server localhost:1:1 localhost:2:2":          "not in the member list",
 	} {
 		err := run(t.Context(), strings.Fields(line), io.Discard)
 		if err == nil || !strings.Contains(err.Error(), want) {

@@ -192,7 +192,7 @@ var suites = []spec{
 	shell("embed-leaks", "starts and stops of each embedded server leave no goroutine, descriptor or file", func() string {
 		return fmt.Sprint(goTest, "-timeout 30m -run NoLeaks ./embed -starts ", rounds(500, 20))
 	}),
-	shell("raftkv", "the history of three processes of examples/raftkv under kills and pauses", func() string {
+	shell("raftkv", "the history of three processes of examples/raftkv under kills, pauses and partitions", func() string {
 		return fmt.Sprint("cd examples/raftkv && ", goTest, "-timeout 30m -v -rounds ", rounds(100, 10), " -seed ", seedOr1())
 	}),
 	shell("stress", "all unit tests in random order, with more threads than cores", func() string {
