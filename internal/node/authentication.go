@@ -4,12 +4,15 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net"
 	"slices"
 	"time"
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/kafka/authn"
+	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/wire"
 	"github.com/kalda/kalda/internal/obs"
 )
@@ -24,7 +27,8 @@ func (n *Node) securityConfig(c *config.Server, log *slog.Logger) authn.NodeConf
 	return authn.NodeConfig{
 		Server: c, Dynamic: n.dynamic(), Properties: n.properties, Image: n.source.newestImage,
 		Network: n.network, Log: log, ControllerLogins: n.controllerLogins, HasPeers: n.hasPeers,
-		IsNodeUser: func(name string) bool { return n.isNodeUser(c, name) },
+		PeerAddrs:  n.peerAddrs,
+		IsNodeUser: func(name string) bool { return authorizer.IsNodeUser(c, n.image.Load().ACLIndex(), name) },
 	}
 }
 
@@ -34,6 +38,27 @@ func (n *Node) hasPeers() bool {
 	brokers, controllers := slices.Collect(img.Brokers()), slices.Collect(img.Controllers())
 	hasOneRole := n.cfg.ZooKeeper == nil && n.cfg.Broker != n.cfg.Controller
 	return hasOneRole || len(n.cfg.Voters) > 1 || len(brokers) > 1 || len(controllers) > 1
+}
+
+// peerAddrs returns the addresses of a listener on the other controllers and live brokers.
+func (n *Node) peerAddrs(listener string) (addrs []string) {
+	add := func(id meta.NodeID, endpoints []meta.Endpoint) {
+		for _, e := range endpoints {
+			if e.Name == listener && id != meta.NodeID(n.cfg.NodeID) {
+				addrs = append(addrs, net.JoinHostPort(e.Host, fmt.Sprint(e.Port)))
+			}
+		}
+	}
+	img := n.image.Load()
+	for c := range img.Controllers() {
+		add(c.ID, c.Endpoints)
+	}
+	for b := range img.Brokers() {
+		if !b.Fenced {
+			add(b.ID, b.Endpoints)
+		}
+	}
+	return addrs
 }
 
 func (n *kraftNode) controllerNetwork() *authn.Client {
@@ -85,6 +110,12 @@ func (n *Node) registerAuthentication() {
 			}
 			if c := n.security.Certificate(listener); c != nil {
 				emit(obs.Sample{Desc: obs.CertificateExpiry, Values: labels, Value: float64(c.NotAfter.Unix())})
+			}
+		}
+		for listener, stores := range n.security.Stores() {
+			if stores.Leaf() != nil {
+				expiry := float64(stores.ChainExpiry().Unix())
+				emit(obs.Sample{Desc: obs.ChainExpiry, Values: []string{listener}, Value: expiry})
 			}
 		}
 	})

@@ -7,9 +7,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/config/setting"
-	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/format/principal"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/obs"
 )
@@ -19,19 +17,7 @@ func newAuthorizer(c *config.Server, logs *obs.Logs) *authorizer.Authorizer {
 	if !c.HasAuthorizer() {
 		return nil
 	}
-	return authorizer.New(*accessPolicy(c), logs.Named("authorizer"))
-}
-
-func accessPolicy(c *config.Server) *acl.Policy {
-	return &acl.Policy{SuperUsers: c.SuperUsers(), AllowIfNoACL: c.Bool(setting.AllowEveryoneIfNoACLFound)}
-}
-
-// isNodeUser reports whether nodes that are configured with c would let this user act as a node.
-func (n *Node) isNodeUser(c *config.Server, name string) bool {
-	request := &acl.Request{
-		Principal: principal.User(name), Operation: acl.ClusterAction, Resource: acl.Cluster, Name: acl.ClusterName,
-	}
-	return !c.HasAuthorizer() || accessPolicy(c).Decide(n.image.Load().ACLIndex(), request).Allowed()
+	return authorizer.New(authorizer.PolicyOf(c), logs.Named("authorizer"))
 }
 
 func tokenRules(c *config.Server) meta.TokenRules {

@@ -41,6 +41,7 @@ func (n *Node) loadHTTPAccess() (httpAccess, error) {
 		return httpAccess{}, fmt.Errorf("kalda.http.ssl.enable: %w", err)
 	}
 	n.reg.Func(obs.CertificateExpiry, func() float64 { return float64(stores.Leaf().NotAfter.Unix()) }, "http")
+	n.reg.Func(obs.ChainExpiry, func() float64 { return float64(stores.ChainExpiry().Unix()) }, "http")
 	n.vitals.httpsStores = stores
 	if https.CertificateUser != nil {
 		gate.Anonymous = nil

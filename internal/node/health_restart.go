@@ -9,44 +9,27 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/health"
+	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/sidefile"
 	"github.com/kalda/kalda/internal/format/redact"
 	"github.com/kalda/kalda/internal/kafka/authn"
+	"github.com/kalda/kalda/internal/web/healthquery"
 )
 
-const (
-	// restartCheckWait is how long a report waits for the check. After that, it uses the previous result.
-	restartCheckWait    = 200 * time.Millisecond
-	restartCheckTimeout = 10 * time.Second
-	restartCheckPause   = time.Second
-)
+const restartCheckTimeout = 10 * time.Second
 
 // restartCheck holds the reasons why the node's files would not start it again.
 type restartCheck struct {
-	busy                atomic.Bool
-	fileErr, secretsErr atomic.Pointer[error]
+	file       healthquery.RestartCheck
+	secretsErr atomic.Pointer[error]
 }
 
-// reportRestart reads the files on another goroutine, because their disk may hang.
 func (n *Node) reportRestart(r *health.Report) {
-	check := &n.vitals.restart
-	if !check.busy.Swap(true) {
-		done := make(chan struct{})
-		go func() {
-			check.fileErr.Store(new(n.checkEditedFile()))
-			close(done)
-			clock.Sleep(n.running.Done(), restartCheckPause)
-			check.busy.Store(false)
-		}()
-		clock.Sleep(done, restartCheckWait)
-	}
-	for _, err := range []*error{check.fileErr.Load(), check.secretsErr.Load()} {
-		if err != nil && *err != nil {
-			r.RestartProblems = append(r.RestartProblems, redact.URLs((*err).Error()))
-		}
+	n.vitals.restart.file.Report(n.running, r, n.checkEditedFile)
+	if err := n.vitals.restart.secretsErr.Load(); err != nil && *err != nil {
+		r.RestartProblems = append(r.RestartProblems, redact.URLs((*err).Error()))
 	}
 }
 
@@ -58,6 +41,10 @@ func (n *Node) checkEditedFile() error {
 	}
 	if err := n.checkNextIdentity(next); err != nil {
 		return err
+	}
+	file := health.File{Node: meta.NodeID(next.NodeID), Settings: healthquery.SettingsOf(next, n.dynamic())}
+	if found := file.HeartbeatFindings(nil); len(found) > 0 && next.ZooKeeper == nil {
+		return errors.New(found[0].Cause)
 	}
 	ctx, cancel := context.WithTimeout(n.running, restartCheckTimeout)
 	defer cancel()

@@ -21,6 +21,7 @@ type Ensemble struct {
 type Server struct {
 	ID      string // empty if unknown
 	Addr    string // for clients; empty if unknown
+	TLSAddr string `json:",omitempty"` // the same with TLS, in a list of members
 	Role    Role
 	Failure string  `json:",omitempty"` // why it is RoleDown
 	Report  *Report `json:",omitempty"`
@@ -87,6 +88,7 @@ func (l *findingList) checkEnsemble(e *Ensemble, gaps *gapList) (noQuorum *Findi
 			Gap{Unavailable, "whether the ensemble has more servers", "none of these lists the members"})
 	}
 	l.checkEnsembleSize(e)
+	l.checkEnsembleDrift(e)
 	for _, s := range e.Servers {
 		server := subject{s.ID, "ZooKeeper server " + cmp.Or(s.ID, s.Addr)}
 		fault := noQuorum

@@ -45,6 +45,11 @@ func TestMargins(t *testing.T) {
 		{differ, "interval.ms of broker 3", func() { set("", "broker.heartbeat.interval.ms=2000") }},
 		{differ, "the file of node 4", func() { set(users, users); c.File = &File{4, settingsFrom("")} }},
 		{differ, "broker 3", func() { set(users, ""); c.Origin = &Report{ID: 3} }},
+		{differ, `tickTime is "2000" on ZooKeeper server 1`, func() {
+			ensemble(RoleFollower)
+			c.Ensemble.Servers[0].Report = &Report{Settings: Settings{"tickTime": "2000"}}
+			c.Ensemble.Servers[1].Report = &Report{Settings: Settings{"tickTime": "3000"}}
+		}},
 
 		{"", "", func() { c.Quorum = c.Quorum[:1] }},
 		{"", "", func() { racks("a", "a", "a") }},
@@ -91,5 +96,15 @@ func TestSuggestedCommandsNameTheClientFile(t *testing.T) {
 	const want = `kalda topics --bootstrap-server k1:9092 --command-config 'Jo'\''s file' --describe`
 	if next := c.Findings(nil)[0].Next; !strings.Contains(next, want) {
 		t.Error(next)
+	}
+}
+
+func TestAFilesHeartbeatMustFitTheOtherControllers(t *testing.T) {
+	file := &File{4, Settings{heartbeatKey: "2000"}}
+	for controller, want := range map[int64]int{1: 1, 4: 0} {
+		got := file.HeartbeatFindings([]*Report{{ID: controller, Settings: settingsFrom("")}})
+		if len(got) != want {
+			t.Errorf("controller %d: %+v", controller, got)
+		}
 	}
 }

@@ -36,9 +36,28 @@ func (e *evaluation) allSettings() (all []nodeSettings) {
 
 // checkDrift reports the settings on which nodes disagree, in one finding.
 func (e *evaluation) checkDrift() {
-	all := e.allSettings()
+	e.compareSettings(e.allSettings(),
+		e.command("configs", "--describe --all --entity-type brokers")+" shows where each value comes from.")
+}
+
+// checkEnsembleDrift does the same for ZooKeeper's servers.
+func (l *findingList) checkEnsembleDrift(e *Ensemble) {
+	var all []nodeSettings
+	for _, s := range e.Servers {
+		if s.Report != nil {
+			all = append(all, nodeSettings{"ZooKeeper server " + s.ID, s.Report.Settings})
+		}
+	}
+	l.compareSettings(all, "They come from `zoo.cfg` and the JVM flags.")
+}
+
+func (l *findingList) compareSettings(all []nodeSettings, source string) {
+	known := Settings{}
+	for _, node := range all {
+		maps.Copy(known, node.values)
+	}
 	var keys, differences []string
-	for _, key := range SettingKeys() {
+	for _, key := range slices.Sorted(maps.Keys(known)) {
 		holders := map[string][]string{}
 		for _, node := range all {
 			if value, ok := node.values[key]; ok {
@@ -59,13 +78,12 @@ func (e *evaluation) checkDrift() {
 	if len(keys) == 0 {
 		return
 	}
-	if e.viewer != nil { // A viewer's rights do not cover the values.
+	if l.hidesSettings {
 		differences = keys
 	}
-	e.addMargin(subject{where: Abbreviate(keys)}, SettingsDiffer,
+	l.addMargin(subject{where: Abbreviate(keys)}, SettingsDiffer,
 		"settings differ between nodes: "+strings.Join(differences, "; "),
-		"Unless a rolling change is under way, give all nodes the same values. "+
-			e.command("configs", "--describe --all --entity-type brokers")+" shows where each value comes from.")
+		"Unless a rolling change is under way, give all nodes the same values. "+source)
 }
 
 // shortestSession returns the least session timeout of any controller, or 0 if none is known.
@@ -98,6 +116,18 @@ func (e *evaluation) checkHeartbeats() {
 		fmt.Sprintf("%s of %s is too long for a controller's %s", heartbeatKey, &slow, sessionKey),
 		"Set `"+heartbeatKey+"` to a quarter of that timeout or less, and restart these brokers.")
 	f.Effect = "That controller fences them again and again, and their partitions change leaders each time."
+}
+
+// HeartbeatFindings judges the file's heartbeat by its own session timeout, and by those of controllers.
+func (f *File) HeartbeatFindings(controllers []*Report) []Finding {
+	e := &evaluation{Cluster: &Cluster{File: f}, reports: map[meta.NodeID]*Report{}}
+	for _, r := range controllers {
+		if id := meta.NodeID(r.ID); id != f.Node { // The file replaces what its node runs with.
+			e.reports[id] = &Report{Settings: Settings{sessionKey: r.Settings[sessionKey]}}
+		}
+	}
+	e.checkHeartbeats()
+	return e.sorted()
 }
 
 // heartbeatAdvice returns a sentence for a fenced broker, which sends no report, if the default heartbeat

@@ -11,6 +11,11 @@ const withheldProblem = "its files have changed"
 // WithholdSettings removes what only a user with DescribeConfigs on the cluster may read.
 func (r *Report) WithholdSettings() {
 	r.Settings = Settings{}
+	r.WithholdRestartProblems()
+}
+
+// WithholdRestartProblems removes the text of the problems, which quotes paths and settings.
+func (r *Report) WithholdRestartProblems() {
 	if len(r.RestartProblems) > 0 {
 		r.RestartProblems = []string{withheldProblem}
 	}

@@ -80,10 +80,15 @@ func NewSettings(values map[string]string, roles Roles) Settings {
 	s[authorizerKey] = "set" // The class has a different name in each mode.
 	if users, ok := values[superUsersKey]; ok {
 		// Apache Kafka shows these names to no client.
-		digest := sha256.Sum256([]byte(sortedList(users, ";")))
-		s[superUsersKey] = fmt.Sprintf("list %x", digest[:3])
+		s[superUsersKey] = "list " + Checksum(sortedList(users, ";"))
 	}
 	return s
+}
+
+// Checksum stands for a value that is compared, but not shown.
+func Checksum(value string) string {
+	digest := sha256.Sum256([]byte(value))
+	return fmt.Sprintf("%x", digest[:3])
 }
 
 // retentionMs returns the retention time, whichever of its three keys sets it. It is -1 without a limit.

@@ -38,7 +38,8 @@ type NodeConfig struct {
 	// ControllerLogins, if set, replaces Image for the SCRAM credentials of the controller listeners.
 	ControllerLogins func() *meta.Image
 
-	// These decide whether other nodes would accept a renewed certificate. Both may be nil.
+	// These decide whether other nodes would accept a renewed certificate. All may be nil.
+	PeerAddrs  func(listener string) []string
 	HasPeers   func() bool
 	IsNodeUser func(name string) bool // whether the user has ClusterAction
 }

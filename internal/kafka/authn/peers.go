@@ -40,6 +40,10 @@ func (n *Node) certificateUse(l *listener, s settings) certs.Use {
 		Hosts:        ListenerHosts(n.cfg.Server, l.name, ""),
 		BetweenNodes: l.client != nil && n.cfg.HasPeers != nil && n.cfg.HasPeers(),
 	}
+	if use.BetweenNodes && n.cfg.PeerAddrs != nil {
+		use.Peers = func() []string { return n.cfg.PeerAddrs(l.name) }
+		use.Dial = n.cfg.Network.Dial
+	}
 	if l.protocol != config.SSL || n.cfg.IsNodeUser == nil {
 		return use
 	}

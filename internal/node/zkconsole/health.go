@@ -32,24 +32,30 @@ type vitals struct {
 	mu        sync.Mutex
 	tracker   health.Tracker
 	openFiles obs.OpenFiles
+	restart   healthquery.RestartCheck
 }
 
 // startHealth lets the server answer hlth, and prepares the findings of its console and metrics.
 func (c *Console) startHealth(running context.Context) {
 	c.server.Admin().SetHealth(&admin.Health{
 		Public: !c.security.Clients.Authenticates(),
-		Write:  c.writeView,
+		Write:  func(w io.Writer, withPaths bool) { c.writeView(running, w, withPaths) },
 	})
 	collector := &healthquery.EnsembleCollector{Network: transport.OS(), Timeout: healthCallTimeout}
+	// Without a plaintext port, the server calls the others with the certificate of its secure one.
+	if t := c.security.Clients.TLS; t != nil && c.config.ClientAddr == "" && c.server.Admin().AnswersHealth() {
+		collector.Network, collector.UsesTLS = zkquery.WithTLS(collector.Network, t.ClientConfig), true
+	}
 	c.findings = healthquery.NewCache(running, func(ctx context.Context) healthquery.Result {
-		e := collector.Complete(ctx, c.view())
+		e := collector.Complete(ctx, c.view(running))
 		return func(health.Viewer) []health.Finding { return e.Findings() }
 	})
 }
 
-func (c *Console) writeView(w io.Writer, withPaths bool) {
-	view := c.view()
+func (c *Console) writeView(running context.Context, w io.Writer, withPaths bool) {
+	view := c.view(running)
 	if !withPaths {
+		view.Self.Report.WithholdRestartProblems()
 		names := []string{"the dataDir", "the dataLogDir"}
 		for i := range view.Self.Report.Disks {
 			view.Self.Report.Disks[i].Path = names[i]
@@ -67,9 +73,11 @@ func (c *Console) sampleSyncs() {
 }
 
 // view describes this server, and the others as far as it knows them.
-func (c *Console) view() healthquery.ServerView {
+func (c *Console) view(running context.Context) healthquery.ServerView {
 	role := c.server.Role()
 	self := health.Server{ID: fmt.Sprint(c.config.MyID), Role: health.Role(role.Mode), Report: c.report()}
+	self.Report.Settings = settingsOf(c.config, role.Members)
+	c.vitals.restart.Report(running, self.Report, c.checkEditedFile)
 	if !role.Serving {
 		self.Role = health.RoleLooking
 	}
@@ -83,6 +91,7 @@ func (c *Console) view() healthquery.ServerView {
 		s := &view.Others[i]
 		s.ID, s.Role = fmt.Sprint(member.ID), roleOf(member, &role)
 		s.Addr = zkquery.ClientAddrOf(member, role.Members, c.config.ClientAddr)
+		s.TLSAddr = zkquery.TLSAddrOf(member, role.Members, c.config.SecureAddr)
 		if s.Role == health.RoleUnknown && s.Addr == "" {
 			probes.Go(func() { s.Role = probeElectionPorts(member) })
 		}

@@ -2,10 +2,12 @@ package certs
 
 import (
 	"bytes"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"time"
 
@@ -44,6 +46,9 @@ type Use struct {
 	CheckUser func(*x509.Certificate) error
 	// CheckHost, if set, takes the place of the options' rules for host names.
 	CheckHost func(c *x509.Certificate, host string) error
+	// Peers returns the addresses of this listener on other nodes, and Dial connects to one without TLS.
+	Peers func() []string
+	Dial  func(ctx context.Context, addr string) (net.Conn, error)
 }
 
 // Inspect looks for what will make handshakes fail, now or soon. It leaves load errors to New.

@@ -94,8 +94,12 @@ func (p *Provider) updateLocked(options Options) error {
 		}
 		options.Log.Error("peers will reject this certificate", "error", err)
 	}
-	if err := p.checkSuccessor(m, p.currentUse()); err != nil {
+	use := p.currentUse()
+	if err := p.checkSuccessor(m, use); err != nil {
 		p.keepKeys(m)
+		return err
+	}
+	if err := p.checkWithPeers(m, use); err != nil {
 		return err
 	}
 	for _, problem := range m.inspectTrustStore(time.Now()) {
@@ -197,6 +201,7 @@ func (p *Provider) refresh() *material {
 		o.Log.Info("reloaded TLS stores", "keystore", o.KeyStore.Path, "truststore", o.TrustStore.Path)
 		return p.current.Load()
 	}
+	p.checked = time.Now() // Asking the peers may have taken the whole interval.
 	previous := p.reloadErr.Swap(&err)
 	if previous == nil || (*previous).Error() != err.Error() {
 		o.Log.Error("cannot reload TLS stores; keeping the previous certificates", "error", err)
@@ -214,10 +219,14 @@ func (p *Provider) Leaf() *x509.Certificate {
 
 // Trusts checks that the certificates of other lead to p's trust store. It does not look at host names.
 func (p *Provider) Trusts(other *Provider) error {
-	pairs := other.current.Load().pairs
+	return p.current.Load().trusts(other.current.Load())
+}
+
+func (m *material) trusts(other *material) error {
+	pairs := other.pairs
 	for i := range pairs {
 		chain, _ := parseCertificates(pairs[i].Certificate)
-		if _, err := p.current.Load().anchors.verify(chain, x509.ExtKeyUsageAny, time.Now()); err != nil {
+		if _, err := m.anchors.verify(chain, x509.ExtKeyUsageAny, time.Now()); err != nil {
 			return fmt.Errorf("certificate %s: %w", tlsinfo.SubjectName(pairs[i].Leaf), err)
 		}
 	}

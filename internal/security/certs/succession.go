@@ -85,6 +85,18 @@ func (p *Provider) Authorities() []*x509.Certificate {
 	return all
 }
 
+// ChainExpiry returns when the certificate in use, or one of its issuers, expires. p must have a key store.
+func (p *Provider) ChainExpiry() time.Time {
+	m := p.refresh()
+	first := m.pairs[0].Leaf.NotAfter
+	for _, c := range m.issuers(m.pairs[0].Certificate) {
+		if c.NotAfter.Before(first) {
+			first = c.NotAfter
+		}
+	}
+	return first
+}
+
 // issuers returns the rest of a chain, and the trusted certificate that has signed its end.
 func (m *material) issuers(encoded [][]byte) []*x509.Certificate {
 	chain, _ := parseCertificates(encoded)

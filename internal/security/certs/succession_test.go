@@ -67,6 +67,9 @@ func TestAuthoritiesIncludeIssuersAndTrustedCertificates(t *testing.T) {
 		"issuer":  {KeyStore: ca.Intermediate(soon).Issue("test"), TrustStore: ca.TrustStore()},
 		"trusted": {KeyStore: ca.Issue("test"), TrustStore: ca.TrustStore(certtest.NewCA(t, soon))},
 	} {
+		if left := time.Until(must(certs.New(o)).ChainExpiry()); (left <= time.Hour) != (name == "issuer") {
+			t.Errorf("%s: the chain lasts for %v", name, left)
+		}
 		if !slices.ContainsFunc(must(certs.New(o)).Authorities(), endsSoon) {
 			t.Errorf("the %s certificate is missing", name)
 		}

@@ -183,7 +183,7 @@ func (x *examination) attachBroker(ctx context.Context, id string, broker kmsg.R
 }
 
 // attachEnsemble adds what the whitelist of each ZooKeeper server allows.
-func (x *examination) attachEnsemble(ctx context.Context, e *health.Ensemble) {
+func (x *examination) attachEnsemble(ctx context.Context, e *health.Ensemble, network transport.Network) {
 	x.attachJSON("ensemble.json", e)
 	for _, s := range e.Servers {
 		folder := "zookeeper-" + url.QueryEscape(cmp.Or(s.ID, s.Addr)) + "/"
@@ -195,7 +195,7 @@ func (x *examination) attachEnsemble(ctx context.Context, e *health.Ensemble) {
 			{"status.txt", "srvr"}, {"settings.txt", "conf"}, {"metrics.txt", "mntr"}, {"stacks.txt", "stck"},
 		} {
 			ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-			text, err := zkquery.Word(ctx, x.plainNetwork(), s.Addr, file.word, maxWordBytes)
+			text, err := zkquery.Word(ctx, network, s.Addr, file.word, maxWordBytes)
 			cancel()
 			if err == nil && (text == "" || strings.Contains(text, "not in the whitelist")) {
 				text, err = "", fmt.Errorf("the server does not know %s, or lacks it in 4lw.commands.whitelist", file.word)

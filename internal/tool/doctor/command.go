@@ -26,7 +26,7 @@ A warning about a margin, where nothing has failed yet, counts only with --stric
 func commandSpec() *opt.Spec {
 	return &opt.Spec{About: about, IsLocal: checksFiles, Flags: []opt.Flag{
 		opt.Value("bootstrap-server", "host:port", "Also check the running cluster at this address. Without a file, check only the cluster.").WithShort("b"),
-		opt.Value("command-config", "file", "Client TLS and SASL settings for --bootstrap-server. If nothing else is named to check, its bootstrap.servers is the address. By default, plaintext is tried first, and then the node's own inter-broker settings."),
+		opt.Value("command-config", "file", "Client TLS and SASL settings for --bootstrap-server, or TLS settings for --zookeeper. If nothing else is named to check, its bootstrap.servers is the address. By default, plaintext is tried first, and then the node's own inter-broker settings."),
 		opt.Value("zookeeper", "host:port", "Also check the running ZooKeeper ensemble at this client address. Without a file, check only the ensemble."),
 		opt.Value("bundle", "file", "Also write the findings, settings, metrics and stacks to this .tar.gz file. It holds no secrets and no records."),
 		opt.Values("override", "key=value", "Override one property of the file; repeatable."),

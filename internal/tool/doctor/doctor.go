@@ -122,6 +122,9 @@ type examination struct {
 	clusterID      string           // the cluster id in meta.properties
 	metadata       *meta.Image      // read from ZooKeeper in ZooKeeper mode; else nil
 	failMatchers   []findingMatcher // one for each line of Checked
+
+	liveControllers []string // the configured addresses at which a controller has answered
+	isRefused       bool     // A controller has refused the certificate, the login or the rights of this node.
 }
 
 // addFinding adds a finding to the report. check is its category, such as "config". where is the file, key or
@@ -228,6 +231,7 @@ func Run(ctx context.Context, o *Options) *Report {
 		x.checkTieredStorage()
 		x.checkSecurity(ctx)
 		x.checkControllers(ctx)
+		x.checkHeartbeat(ctx)
 		x.checkVolumes()
 		x.checkOpenFileLimit()
 		x.checkMemoryLimit()

@@ -1,9 +1,13 @@
 package doctor
 
 import (
+	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/kalda/kalda/internal/core/health"
@@ -34,6 +38,23 @@ func TestTheClientFileNamesTheCluster(t *testing.T) {
 		err := o.chooseTargets(&cli.Env{Err: io.Discard})
 		if err != nil || o.Bootstrap != want || o.CheckLocalNode != (want == "") {
 			t.Errorf("got %+v, %v; want the address %q", o, err, want)
+		}
+	}
+}
+
+func TestMarginsOfAFileAlone(t *testing.T) {
+	const authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+	for want, settings := range map[string]map[string]string{
+		"":                          {"authorizer.class.name": authorizer, "super.users": "User:ANONYMOUS"},
+		"logs in as User:ANONYMOUS": {"authorizer.class.name": authorizer, "super.users": "User:node"},
+		"interval.ms of the file":   {"broker.session.timeout.ms": "2000"},
+	} {
+		p := newHealthyNode(t)
+		p.useTwoVoters()
+		maps.Copy(p.conf, settings)
+		got := slices.DeleteFunc(p.examine().Findings, func(f Finding) bool { return !f.Uncounted })
+		if (len(got) == 0) != (want == "") || !strings.Contains(fmt.Sprint(got), want) {
+			t.Errorf("want %q, found %+v", want, got)
 		}
 	}
 }

@@ -48,6 +48,10 @@ func (x *examination) checkControllers(ctx context.Context) {
 		x.addFinding(Error, "quorum", health.Abbreviate(addrs), fmt.Sprintf("the controllers name different leaders: %v", leaders),
 			"Run the doctor again. If the leaders still differ, the controllers have formed separate clusters. "+
 				"Only one node may be formatted with --standalone, and all nodes need the same controller.quorum.voters.")
+	case len(leaders) == 0 && x.isRefused && (answered || len(x.lockedDirs) > 0):
+		x.addFinding(Error, "quorum", health.Abbreviate(addrs),
+			"cannot tell whether the quorum has a leader: a controller refuses this file's certificate or login",
+			"Correct the security settings before you restart this node. Check the quorum with --bootstrap-server.")
 	case len(leaders) == 0 && (answered || len(x.lockedDirs) > 0 && (len(addrs) > 0 || len(voters) > 1)):
 		x.reportNoLeader(addrs, voters)
 	}
@@ -63,6 +67,7 @@ func (x *examination) findLeaders(
 	for _, addr := range x.controllerAddrs() {
 		if cluster := x.describeController(ctx, addr); cluster != nil {
 			candidates = append(candidates, addr)
+			x.liveControllers = append(x.liveControllers, addr)
 			answered = answered || kerr.Code(cluster.ErrorCode) != kerr.ClusterAuthorizationFailed
 			for _, c := range cluster.Brokers {
 				if c.NodeID == cluster.ControllerID {
@@ -80,7 +85,12 @@ func (x *examination) findLeaders(
 	}
 	slices.Sort(candidates)
 	for _, addr := range slices.Compact(candidates) {
-		quorum := leaderQuorumState(x.sendRequest(ctx, x.controllerNetwork(), addr, kafkaquery.QuorumRequest()))
+		resp, err := x.sendRequest(ctx, x.controllerNetwork(), addr, kafkaquery.QuorumRequest())
+		if err == nil {
+			code := kerr.Code(resp.(*kmsg.DescribeQuorumResponse).ErrorCode)
+			x.isRefused = x.isRefused || code == kerr.ClusterAuthorizationFailed
+		}
+		quorum := leaderQuorumState(resp, err)
 		if quorum != nil && !slices.Contains(leaders, quorum.LeaderID) {
 			leaders = append(leaders, quorum.LeaderID)
 		}
@@ -122,6 +132,7 @@ func (x *examination) checkVoterAddresses() {
 func (x *examination) describeController(ctx context.Context, addr string) *kmsg.DescribeClusterResponse {
 	resp, err := x.sendRequest(ctx, x.controllerNetwork(), addr, controllersRequest())
 	if err != nil {
+		x.isRefused = x.isRefused || isSecurityRejection(err)
 		severity := Warning
 		if len(x.lockedDirs) == 0 && !peer.IsSecurityError(err) { // The whole cluster may be stopped on purpose.
 			severity = Info

@@ -18,12 +18,14 @@ import (
 func TestQuorum_ConfiguredControllers(t *testing.T) {
 	good := &kmsg.DescribeClusterResponse{ClusterID: "c", ControllerID: 1}
 	leaderless := &kmsg.DescribeClusterResponse{ClusterID: "c", ControllerID: -1}
+	denied := &kmsg.DescribeClusterResponse{ErrorCode: int16(kerr.ClusterAuthorizationFailed)}
 	for want, answers := range map[string]map[string]*kmsg.DescribeClusterResponse{
 		"":                  {"a:1": good, "b:1": good},
 		"does not answer":   {"a:1": good},
 		"different leaders": {"a:1": good, "b:1": {ClusterID: "c", ControllerID: 2}},
 		"cluster.id is d":   {"a:1": good, "b:1": {ClusterID: "d", ControllerID: 2}},
 		"broker's listener": {"a:1": good, "b:1": {ErrorCode: int16(kerr.MismatchedEndpointType)}},
+		"refuses this file": {"a:1": denied, "b:1": denied},
 		"has no leader":     {"a:1": leaderless, "b:1": leaderless},
 		"recover-quorum":    {"a:1": leaderless, "b:1": good}, // Node 2 names a leader that does not lead.
 	} {
@@ -36,6 +38,9 @@ func TestQuorum_ConfiguredControllers(t *testing.T) {
 			}
 			if _, ok := req.(*kmsg.DescribeQuorumRequest); !ok {
 				return answers[addr], nil
+			}
+			if answers[addr] == denied {
+				return &kmsg.DescribeQuorumResponse{ErrorCode: denied.ErrorCode}, nil
 			}
 			state := kmsg.DescribeQuorumResponseTopicPartition{LeaderID: answers[addr].ControllerID}
 			if state.LeaderID != map[string]int32{"a:1": 1, "b:1": 2}[addr] {

@@ -41,20 +41,26 @@ func (x *examination) checkSecurity(ctx context.Context) {
 		}
 	}
 	x.checkKafkaCertificates(settings)
+	x.checkOwnUser()
 }
 
 // dynamicSettings reads what kafka-configs has set for this node from its copy of the metadata log. It
 // returns no settings in ZooKeeper mode, or if the log cannot be read, which other checks report.
 func (x *examination) dynamicSettings() config.Dynamic {
+	return config.Dynamic(x.ownImage().BrokerConfigs(meta.NodeID(x.cfg.NodeID)))
+}
+
+// ownImage returns the metadata in this node's log. It is empty if there is none that can be read.
+func (x *examination) ownImage() *meta.Image {
 	if x.cfg.ZooKeeper != nil {
-		return config.Dynamic{}
+		return meta.Empty()
 	}
 	folder := survey.Folder(x.host.FS, filepath.Join(x.cfg.MetadataLogDir, "__cluster_metadata-0"))
 	log, err := storage.ReadMetadataLog(x.host.FS, folder)
 	if err != nil {
-		return config.Dynamic{}
+		return meta.Empty()
 	}
-	return config.Dynamic(log.Image.BrokerConfigs(meta.NodeID(x.cfg.NodeID)))
+	return log.Image
 }
 
 // controllerNetwork returns the network that connects to controllers with the node's own credentials.

@@ -21,6 +21,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/startscript"
 	"github.com/kalda/kalda/internal/transport"
 	"github.com/kalda/kalda/internal/web/healthquery"
+	"github.com/kalda/kalda/internal/web/zkquery"
 	"github.com/kalda/kalda/internal/zkclient"
 	"github.com/kalda/kalda/internal/zookeeper/security"
 )
@@ -189,18 +190,26 @@ func (x *examination) checkRunningEnsemble(ctx context.Context) {
 	first := len(x.Findings)
 	addrs, _ := zkclient.ParseConnectString(x.options.ZooKeeper)
 	collector := &healthquery.EnsembleCollector{Network: x.plainNetwork(), Timeout: dialTimeout}
+	client, err := zkclient.LoadSecurity(nil, x.options.Client, nil)
+	if err != nil {
+		x.addFinding(Error, "security", x.options.ClientFile, err.Error(), "Correct the client's TLS settings.")
+		return
+	}
+	if client.TLS != nil {
+		collector.Network, collector.UsesTLS = zkquery.WithTLS(collector.Network, client.TLS), true
+	}
 	e := collector.Collect(ctx, addrs)
 	e.FromSeeds = true
 	x.addWithSymptoms(e.Findings(), nil)
 	if !slices.ContainsFunc(e.Servers, func(s health.Server) bool { return s.Role != health.RoleUnknown }) {
 		x.addFinding(Error, "ensemble", x.options.ZooKeeper, "no server answers the word srvr",
-			"Give a ZooKeeper server's plaintext client port. If there is none, run the doctor with its zoo.cfg. "+
+			"Give a ZooKeeper server's client port. For TLS, add --command-config with a ZooKeeper client's file; kalda zkCli says why a handshake fails. "+
 				"A server also closes connections at its limits, maxClientCnxns and maxCnxns.")
 	}
 	x.recordCheck(fmt.Sprintf("ensemble at %s: %d servers", x.options.ZooKeeper, len(e.Servers)),
 		x.problemSince(first))
 	if x.options.Bundle {
-		x.attachEnsemble(ctx, e)
+		x.attachEnsemble(ctx, e, collector.Network)
 	}
 }
 

@@ -35,6 +35,7 @@ type ServerView struct {
 type EnsembleCollector struct {
 	Network transport.Network
 	Timeout time.Duration // for one server
+	UsesTLS bool          // Network has TLS, so members are asked at their secure ports.
 
 	mu        sync.Mutex
 	lacksWord map[string]time.Time // by address, when a server last showed that it does not know hlth
@@ -56,6 +57,9 @@ func (k *EnsembleCollector) Complete(ctx context.Context, views ...ServerView) *
 	var others []health.Server
 	for _, view := range views {
 		for _, member := range view.Others {
+			if k.UsesTLS {
+				member.Addr = member.TLSAddr
+			}
 			isMember := func(s health.Server) bool { return s.ID == member.ID || s.ID == "" && s.Addr == member.Addr }
 			if i := slices.IndexFunc(views, func(v ServerView) bool { return isMember(v.Self) }); i >= 0 {
 				views[i].Self.ID = member.ID
@@ -216,8 +220,11 @@ func (v *ServerView) parseConf(answer string) {
 	}
 	for _, member := range members.Servers {
 		if id := fmt.Sprint(member.ID); id != v.Self.ID {
-			addr := zkquery.ClientAddrOf(member, members, v.Self.Addr)
-			v.Others = append(v.Others, health.Server{ID: id, Addr: addr, Role: health.RoleUnknown})
+			v.Others = append(v.Others, health.Server{
+				ID: id, Role: health.RoleUnknown,
+				Addr:    zkquery.ClientAddrOf(member, members, v.Self.Addr),
+				TLSAddr: zkquery.TLSAddrOf(member, members, v.Self.Addr),
+			})
 		}
 	}
 }

@@ -68,6 +68,12 @@ func AskControllers(ctx context.Context, links *Links, addrs map[meta.NodeID]str
 	return controllers
 }
 
+// ControllerReport asks one controller for its report. It returns nil if none comes.
+func ControllerReport(ctx context.Context, controller kmsg.Requestor) *health.Report {
+	a, _ := askController(ctx, controller, Question{})
+	return a.Report
+}
+
 func askController(ctx context.Context, controller kmsg.Requestor, q Question) (Answer, error) {
 	req := kafkaquery.QuorumRequest()
 	montag.SetJSON(&req.UnknownTags, montag.Health, q)

@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 
+	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/transport"
 	"github.com/kalda/kalda/internal/zkclient"
 )
@@ -15,21 +16,33 @@ func NetworkOf(session zkclient.Config) transport.Network {
 	if session.Security.TLS == nil {
 		return session.Network
 	}
-	return tlsNetwork{session.Network, session}
+	return tlsNetwork{session.Network, session.Security.TLS, session.Servers}
+}
+
+// WithTLS returns a network for four-letter words to secure client ports.
+func WithTLS(network transport.Network, config func(host string) *tls.Config) transport.Network {
+	return tlsNetwork{Network: network, config: config}
+}
+
+// TLSAddrOf is like ClientAddrOf, for the secure client port.
+func TLSAddrOf(member zoocfg.Server, all zoocfg.Members, ownSecureAddr string) string {
+	member.ClientAddr = member.SecureAddr
+	return ClientAddrOf(member, all, ownSecureAddr)
 }
 
 type tlsNetwork struct {
 	transport.Network
-	session zkclient.Config
+	config func(host string) *tls.Config
+	only   []string // If set, other addresses come from a list of members' plaintext ports.
 }
 
-// Dial implements transport.Network. Any other address than the session's comes from a list of members, which
-// has only plaintext ports.
+// Dial implements transport.Network.
 func (n tlsNetwork) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	conn, err := n.Network.Dial(ctx, addr)
-	if err != nil || !slices.Contains(n.session.Servers, addr) {
+	isPlain := n.only != nil && !slices.Contains(n.only, addr)
+	if err != nil || isPlain {
 		return conn, err
 	}
 	host, _, _ := net.SplitHostPort(addr)
-	return tls.Client(conn, n.session.Security.TLS(host)), nil
+	return tls.Client(conn, n.config(host)), nil
 }

@@ -5,11 +5,12 @@ import (
 	"github.com/kalda/kalda/internal/zookeeper/security"
 )
 
-// RegisterCertificateExpiry adds a gauge for each listener with TLS.
+// RegisterCertificateExpiry adds the gauges for each listener with TLS.
 func RegisterCertificateExpiry(registry *obs.Registry, s *security.Settings) {
 	EachTLSListener(s, func(listener string, t *security.TLS) {
 		expiry := func() float64 { return float64(t.Certificate().NotAfter.Unix()) }
 		registry.Func(obs.CertificateExpiry, expiry, listener)
+		registry.Func(obs.ChainExpiry, func() float64 { return float64(t.Stores().ChainExpiry().Unix()) }, listener)
 	})
 }
 

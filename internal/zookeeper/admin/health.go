@@ -16,6 +16,9 @@ type Health struct {
 // SetHealth makes the server answer hlth.
 func (a *Admin) SetHealth(h *Health) { a.health.Store(h) }
 
+// AnswersHealth reports whether hlth is allowed.
+func (a *Admin) AnswersHealth() bool { return a.allows("hlth") }
+
 // impliesHealth reports whether hlth is allowed although the whitelist does not name it. Among Apache's
 // words, mntr tells a server's state, and conf its paths and members, so it takes both.
 //

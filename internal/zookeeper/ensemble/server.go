@@ -98,7 +98,17 @@ func Start(_ context.Context, o Options) (*Server, error) {
 	if err != nil {
 		return nil, errors.Join(err, s.Stop())
 	}
+	s.security.Quorum.SetPeers(sockets, s.otherElectionAddrs)
 	return s, nil
+}
+
+func (s *Server) otherElectionAddrs() (addrs []string) {
+	for _, member := range s.Role().Members.Servers {
+		if member.ID != s.zoo.MyID {
+			addrs = append(addrs, member.ElectionAddrs()...)
+		}
+	}
+	return addrs
 }
 
 func (s *Server) open(opened func()) error {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/security/certs"
+	"github.com/kalda/kalda/internal/transport"
 )
 
 // ownLookupTimeout bounds the DNS lookups for a certificate that does not name the server's own host.
@@ -23,7 +24,18 @@ func (t *TLS) guardRenewals(z *zoocfg.Config) {
 			}
 		}
 	}
+	t.use = use
 	t.provider.SetUse(func() certs.Use { return use })
+}
+
+// SetPeers lets a reload ask the other servers, at their election addresses, whether they trust a new issuer.
+func (q *Quorum) SetPeers(network transport.Network, addrs func() []string) {
+	if q.TLS == nil {
+		return
+	}
+	use := q.TLS.use
+	use.Peers, use.Dial = addrs, network.Dial
+	q.TLS.provider.SetUse(func() certs.Use { return use })
 }
 
 // checkOwnHost verifies a certificate as a server that dials host does. If host does not resolve, it passes.

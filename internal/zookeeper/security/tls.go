@@ -20,7 +20,8 @@ type TLS struct {
 	Options certs.Options
 
 	provider      *certs.Provider
-	verifyClients bool // by host name
+	use           certs.Use // zero except between servers
+	verifyClients bool      // by host name
 	reverseDNS    bool
 }
 
