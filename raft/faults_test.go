@@ -59,6 +59,7 @@ func TestPromisesHoldUnderPartitionsAndPowerLoss(t *testing.T) {
 
 func runFaults(c *cluster, rng *rand.Rand) {
 	c.config.SnapshotBytes, c.config.SegmentBytes = 3000, 2000
+	c.stored = map[int]*storedJournal{1: {}, 2: {}} // Member 3 rebuilds its state at every start.
 	c.startLedByOne()
 	l := &ledger{positions: map[string]int{}, notApplied: map[string]bool{}}
 	var callers sync.WaitGroup
