@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/go-zookeeper/zk"
+
+	"github.com/kalda/kalda/internal/zkclient"
 )
 
 // maxParties keeps the transaction that opens a barrier within the size of one request.
@@ -20,11 +22,18 @@ const maxParties = 1000
 // error matches [ErrOutcomeUnknown].
 func (c *Client) Barrier(ctx context.Context, path string, parties int) error {
 	return c.run(ctx, operation{name: "barrier", path: path}, func(s *session) error {
-		if parties < 1 || parties > maxParties {
-			return fmt.Errorf("cannot wait for %d parties: the number must be between 1 and %d", parties, maxParties)
+		if err := checkParties(parties); err != nil {
+			return err
 		}
 		return markUnknown(s.passBarrier(ctx, path, parties))
 	})
+}
+
+func checkParties(parties int) error {
+	if parties < 1 || parties > maxParties {
+		return fmt.Errorf("cannot wait for %d parties: the number must be between 1 and %d", parties, maxParties)
+	}
+	return nil
 }
 
 func barrierLabel(parties int) string { return fmt.Sprintf("one-of-%d-", parties) }
@@ -53,10 +62,10 @@ func (s *session) openBarrier(ctx context.Context, dir, own string, parties int)
 		if err != nil || !slices.Contains(line, own) {
 			return err
 		}
-		var deletes []any
+		var deletes []zkclient.Op
 		for i, name := range line {
 			if strings.Contains(name, barrierLabel(parties)) {
-				deletes = append(deletes, &zk.DeleteRequest{Path: dir + "/" + name, Version: -1})
+				deletes = append(deletes, zkclient.DeleteOp(dir+"/"+name, AnyVersion))
 			} else if i == 0 {
 				return fmt.Errorf("the party with znode %s is already waiting at the barrier, and expects a number of parties other than %d", name, parties)
 			}
@@ -64,7 +73,8 @@ func (s *session) openBarrier(ctx context.Context, dir, own string, parties int)
 		if len(deletes) < parties {
 			return nil
 		}
-		if err := s.transact(ctx, deletes[:parties]...); ignore(err, zk.ErrNoNode) != nil {
+		_, err = s.request(ctx, zkclient.MultiOp(deletes[:parties]...))
+		if ignore(err, zk.ErrNoNode) != nil {
 			return err
 		}
 	}

@@ -7,6 +7,9 @@ import (
 	"iter"
 
 	"github.com/go-zookeeper/zk"
+
+	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/zkclient"
 )
 
 // SetConfig stores data in the persistent znode at path. The last write wins, and a write whose reply is lost
@@ -23,12 +26,12 @@ func (c *Client) SetConfig(ctx context.Context, path string, data []byte) error 
 			for {
 				err := ignore(s.keepIfContainer(path), zk.ErrNoAuth) // The right to write is enough.
 				if err == nil {
-					_, err = s.conn.Set(path, data, -1)
+					_, err = s.send(zkclient.SetOp(path, data, AnyVersion))
 				}
 				if !errors.Is(err, zk.ErrNoNode) {
 					return err
 				}
-				if _, err := s.create(path, data, zk.FlagPersistent); !errors.Is(err, zk.ErrNodeExists) {
+				if _, err := s.create(path, data, jute.FlagPersistent); !errors.Is(err, zk.ErrNodeExists) {
 					return err
 				}
 			}
@@ -45,13 +48,13 @@ func (c *Client) SetConfig(ctx context.Context, path string, data []byte) error 
 // Do not modify what it yields.
 func (c *Client) WatchConfig(ctx context.Context, path string) iter.Seq2[[]byte, error] {
 	op := operation{name: "watch configuration", path: path}
-	return observe(ctx, c, op, func(s *session) (data []byte, w watch, err error) {
-		if w, err = s.watchOrCreation(ctx, path, watchData); err == nil {
-			data, err = s.data(ctx, path)
+	return observe(ctx, c, op, func(w *watcher) reader[[]byte] {
+		return func([]string) ([]byte, error) {
+			result, err := w.readOrExpect(ctx, path, watchData)
+			if err != nil {
+				return nil, ignore(err, zk.ErrNoNode)
+			}
+			return append([]byte{}, result.Data...), nil
 		}
-		if err != nil {
-			return nil, w, ignore(err, zk.ErrNoNode)
-		}
-		return append([]byte{}, data...), w, nil
 	})
 }

@@ -1,24 +1,30 @@
 // Package recipes coordinates processes through ZooKeeper: Kalda's, or Apache's from version 3.5.
-// It is built on github.com/go-zookeeper/zk. [Connect] returns a [Client], whose methods are the recipes:
+// [Connect] returns a [Client], whose methods are the recipes:
 //
 //   - Lock: [Client.Lock], [Client.TryLock]
 //   - Read-write lock: [Client.ReadLock], [Client.WriteLock]
+//   - Semaphore: [Client.Acquire]
 //   - Leader election: [Client.Campaign], [Client.WatchLeader]
-//   - Barrier: [Client.Barrier]
-//   - Queue: [Client.Put], [Client.Take]
+//   - Barrier: [Client.Barrier], [Client.DoubleBarrier]
+//   - Queue: [Client.Put], [Client.Offer], [Client.Take]
+//   - Counter: [Client.Add], [Client.Count]
 //   - Group membership and service naming: [Client.Join], [Client.Members], [Client.WatchMembers]
-//   - Watched configuration: [Client.SetConfig], [Client.WatchConfig]
+//   - Watched configuration: [Client.SetConfig], [Client.WatchConfig], [Client.WatchTree]
 //
-// Give each lock, election, barrier, queue and group a path of its own, and put nothing else below it.
-// Missing parents are created. The last client to use them removes them a few seconds later, or in
+// For plain znodes there are [Client.Get], [Client.Children], [Client.Create], [Client.Set], [Client.Delete]
+// and [Client.Multi]. ACLs, stats and ZooKeeper's errors are those of github.com/go-zookeeper/zk.
+//
+// Give each recipe a path of its own, and put nothing else below it.
+// Its missing parents are created. The last client to use them removes them a few seconds later, or in
 // [Client.Close], unless somebody has set their value or ACL. Those of a configuration, and the topmost that
 // [Config.ACL] protects, always stay. A path has at most 512 bytes, and a value at most 1,000,000.
 //
 // # Failures
 //
 // A call waits through lost connections until its context ends. The context bounds only the call: a lock
-// stays held after the context of Lock has ended. A call that fails or is cancelled leaves no ephemeral
-// znode behind, even if the reply to its create was lost.
+// stays held after the context of Lock has ended. A recipe that fails or is cancelled leaves no ephemeral
+// znode behind, even if the reply to its create was lost. A plain write is sent only once: if its reply is
+// lost, the error matches [ErrOutcomeUnknown].
 //
 // A client whose server goes silent moves to another one, and keeps all that it holds. If no quorum answers
 // for two thirds of the session timeout, its locks, leaderships and claimed queue items end, before ZooKeeper
@@ -27,7 +33,7 @@
 //
 // Memberships and places in line last as long as the session. The client opens a new one when that has
 // expired, or after two timeouts without an answer. Watches, memberships and waiting calls other than
-// [Client.Barrier] continue in the new session.
+// barriers continue in the new session.
 //
 // # Cost
 //

@@ -28,31 +28,23 @@ func (c *Client) Campaign(ctx context.Context, path string, candidate Candidate)
 // WatchLeader yields the leader of the election at path, or nil if it has no candidate: now and after each
 // change. A slow reader skips to the latest. The sequence ends with an error when ctx ends.
 func (c *Client) WatchLeader(ctx context.Context, path string) iter.Seq2[*Member, error] {
-	return observe(ctx, c, operation{name: "watch leader", path: path}, func(s *session) (*Member, watch,
-		error,
-	) {
-		for {
-			// If the leader resigns between two requests, its successor is read.
-			if leader, w, err := s.readLeader(ctx, path); !errors.Is(err, zk.ErrNoNode) {
-				return leader, w, err
-			}
-		}
+	return observe(ctx, c, operation{name: "watch leader", path: path}, func(w *watcher) reader[*Member] {
+		return func([]string) (*Member, error) { return readLeader(ctx, w, path) }
 	})
 }
 
 // readLeader watches the leader's znode if there is one, so that new candidates do not wake observers.
-func (s *session) readLeader(ctx context.Context, dir string) (*Member, watch, error) {
-	w, err := s.watchOrCreation(ctx, dir, watchChildren)
-	if err != nil {
-		return nil, w, err
+func readLeader(ctx context.Context, w *watcher, dir string) (*Member, error) {
+	for {
+		names, err := w.children(ctx, dir)
+		line := inSequence(names)
+		if err != nil || len(line) == 0 {
+			return nil, err
+		}
+		w.unsubscribe(watchKey{dir, watchChildren})
+		leader, err := w.read(ctx, dir+"/"+line[0], watchData)
+		if !errors.Is(err, zk.ErrNoNode) { // Otherwise it has just resigned.
+			return &Member{Name: line[0], Data: leader.Data}, err
+		}
 	}
-	line, err := s.sequentialChildren(ctx, dir)
-	if err != nil || len(line) == 0 {
-		return nil, w, err
-	}
-	if w, err = s.watch(ctx, dir+"/"+line[0], watchData); err != nil {
-		return nil, w, err
-	}
-	data, err := s.data(ctx, dir+"/"+line[0])
-	return &Member{Name: line[0], Data: data}, w, err
 }

@@ -5,7 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"log/slog"
 	"sync"
+	"time"
+
+	"github.com/go-zookeeper/zk"
 
 	"github.com/kalda/kalda/embed"
 	"github.com/kalda/kalda/recipes"
@@ -119,4 +123,127 @@ func ExampleClient_WatchConfig() {
 	// Output:
 	// info
 	// debug
+}
+
+func ExampleConnect_chrootAndLogger() {
+	ctx := context.Background()
+	team, err := recipes.Connect(ctx, recipes.Config{
+		Servers: []string{servers[0] + "/team"},
+		Logger:  slog.Default(),
+	})
+	check(err)
+	defer team.Close()
+	check(team.SetConfig(ctx, "/region", []byte("north")))
+
+	_, outsider := connect()
+	defer outsider.Close()
+	region, err := outsider.Get(ctx, "/team/region")
+	check(err)
+	fmt.Println(string(region.Data))
+	// Output: north
+}
+
+func ExampleClient_Set() {
+	ctx, client := connect()
+	defer client.Close()
+	_, err := client.Create(ctx, "/owner", []byte("nobody"), recipes.Persistent)
+	check(err)
+	owner, err := client.Get(ctx, "/owner")
+	check(err)
+
+	stat, err := client.Set(ctx, "/owner", []byte("ann"), owner.Stat.Version)
+	check(err)
+	_, err = client.Set(ctx, "/owner", []byte("bob"), owner.Stat.Version)
+	fmt.Println("bob is too late:", errors.Is(err, zk.ErrBadVersion))
+	check(client.Delete(ctx, "/owner", stat.Version))
+	// Output: bob is too late: true
+}
+
+func ExampleClient_Multi() {
+	ctx, client := connect()
+	defer client.Close()
+	check(client.SetConfig(ctx, "/order-7/open", nil))
+	_, err := client.Multi(ctx,
+		recipes.DeleteOp("/order-7/open", recipes.AnyVersion),
+		recipes.CreateOp("/order-7/paid", nil, recipes.Persistent),
+	)
+	check(err)
+	states, err := client.Children(ctx, "/order-7")
+	check(err)
+	fmt.Println(states)
+	// Output: [paid]
+}
+
+func ExampleClient_WatchTree() {
+	ctx, client := connect()
+	defer client.Close()
+	check(client.SetConfig(ctx, "/routes/eu/search", []byte("host-a")))
+	for routes, err := range client.WatchTree(ctx, "/routes") {
+		check(err)
+		host := string(routes["/routes/eu/search"].Data)
+		fmt.Println(len(routes), "znodes; search is on", host)
+		if host == "host-b" {
+			break
+		}
+		check(client.SetConfig(ctx, "/routes/eu/search", []byte("host-b")))
+	}
+	// Output:
+	// 3 znodes; search is on host-a
+	// 3 znodes; search is on host-b
+}
+
+func ExampleClient_Acquire() {
+	ctx, client := connect()
+	defer client.Close()
+	for range 2 {
+		lease, err := client.Acquire(ctx, "/exports", 2)
+		check(err)
+		defer lease.Release(ctx)
+	}
+	brief, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
+	defer cancel()
+	_, err := client.Acquire(brief, "/exports", 2)
+	fmt.Println("a third must wait:", errors.Is(err, context.DeadlineExceeded))
+	// Output: a third must wait: true
+}
+
+func ExampleClient_Add() {
+	ctx, client := connect()
+	defer client.Close()
+	last, err := client.Add(ctx, "/invoice-numbers", 100)
+	check(err)
+	fmt.Println("reserved", last-99, "to", last)
+	// Output: reserved 1 to 100
+}
+
+func ExampleClient_DoubleBarrier() {
+	ctx, client := connect()
+	defer client.Close()
+	var workers sync.WaitGroup
+	for range 2 {
+		workers.Go(func() {
+			check(client.DoubleBarrier(ctx, "/job-8", 2, func() error {
+				fmt.Println("work")
+				return nil
+			}))
+			fmt.Println("done")
+		})
+	}
+	workers.Wait()
+	// Output:
+	// work
+	// work
+	// done
+	// done
+}
+
+func ExampleClient_Offer() {
+	ctx, client := connect()
+	defer client.Close()
+	// In Java: new SimpleDistributedQueue(curator, "/mail/items").take()
+	check(client.Offer(ctx, "/mail", []byte("welcome")))
+	names, err := client.Children(ctx, "/mail/items")
+	check(err)
+	fmt.Println(names)
+	// Output: [qn-0000000000]
 }

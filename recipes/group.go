@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 
 	"github.com/go-zookeeper/zk"
+
+	"github.com/kalda/kalda/internal/format/jute"
 )
 
 // Member is a member of a group, or the leader of an election.
@@ -31,7 +33,7 @@ type Membership struct {
 }
 
 // Join adds a member to the group at path, as the ephemeral znode path/Name. To name a service, use one group
-// for it and each instance's address as its data.
+// for it and each instance's address as its data. It shares a path with Curator's GroupMember.
 //
 // The member drops out if its session expires, and joins again by itself. If another session holds the name,
 // as that of a process that has just crashed does, Join waits until it is free.
@@ -104,7 +106,7 @@ func (m *Membership) register(ctx context.Context, s *session, onJoined func()) 
 	for {
 		var owned bool
 		err := s.retry(ctx, func() (err error) {
-			_, err = s.createEphemeral(m.op.path, m.op.data, zk.FlagEphemeral)
+			_, err = s.createEphemeral(m.op.path, m.op.data, jute.FlagEphemeral)
 			if ignore(err, zk.ErrNodeExists) == nil {
 				owned, err = s.owns(m.op.path)
 			}
@@ -124,24 +126,24 @@ func (m *Membership) register(ctx context.Context, s *session, onJoined func()) 
 }
 
 func (s *session) owns(path string) (bool, error) {
-	exists, stat, err := s.conn.Exists(path)
-	return err == nil && exists && stat.EphemeralOwner == s.conn.SessionID(), err
+	stat, err := s.stat(path)
+	return err == nil && stat.EphemeralOwner == s.conn.ID(), ignore(err, zk.ErrNoNode)
 }
 
 func (s *session) deleteIfOwned(path string) error {
-	if _, err := s.conn.Sync(path); err != nil { // The reply to its creation may have been lost.
+	if err := s.sync(); err != nil { // The reply to its creation may have been lost.
 		return err
 	}
 	if owned, err := s.owns(path); !owned {
 		return err
 	}
-	return ignore(s.conn.Delete(path, -1), zk.ErrNoNode)
+	return s.deleteIfExists(path)
 }
 
 // Members returns the members of the group at path, sorted by name. It takes one request for each member.
 func (c *Client) Members(ctx context.Context, path string) (members []Member, err error) {
 	err = c.run(ctx, operation{name: "list members", path: path}, func(s *session) (err error) {
-		if _, err = fetch(ctx, s, func() (string, error) { return s.conn.Sync(path) }); err == nil {
+		if err = s.catchUp(ctx); err == nil {
 			members, err = s.readMembers(ctx, path)
 		}
 		return err
@@ -149,21 +151,29 @@ func (c *Client) Members(ctx context.Context, path string) (members []Member, er
 	return members, err
 }
 
-// WatchMembers yields the members of the group at path, now and whenever one joins or leaves. A slow reader
-// skips to the latest. The sequence ends with an error when ctx ends. Do not modify what it yields.
+// WatchMembers yields the members of the group at path, now and whenever one joins, leaves or gets other
+// data. A slow reader skips to the latest. The sequence ends with an error when ctx ends. Do not modify what
+// it yields.
 func (c *Client) WatchMembers(ctx context.Context, path string) iter.Seq2[[]Member, error] {
 	op := operation{name: "watch members", path: path}
-	return observe(ctx, c, op, func(s *session) (members []Member, w watch, err error) {
-		if w, err = s.watchOrCreation(ctx, path, watchChildren); err == nil {
-			members, err = s.readMembers(ctx, path)
+	return observe(ctx, c, op, func(w *watcher) reader[[]Member] {
+		group := newTree(w, path)
+		group.isGroup = true
+		return func(changed []string) (members []Member, err error) {
+			err = group.update(ctx, changed)
+			for _, name := range group.children[path] {
+				if znode, ok := group.znodes[path+"/"+name]; ok {
+					members = append(members, Member{Name: name, Data: znode.Data})
+				}
+			}
+			return members, err
 		}
-		return members, w, err
 	})
 }
 
 func (s *session) readMembers(ctx context.Context, dir string) (members []Member, err error) {
 	names, err := s.children(ctx, dir)
-	names = slices.DeleteFunc(names, func(name string) bool { return name == keepName })
+	names = slices.DeleteFunc(names, isKeep)
 	slices.Sort(names)
 	for _, name := range names {
 		switch data, err := s.data(ctx, dir+"/"+name); {

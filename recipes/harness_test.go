@@ -226,7 +226,19 @@ type faultyConn struct {
 
 func int32At(frame []byte, at int) int32 { return int32(binary.BigEndian.Uint32(frame[at:])) }
 
-func (c *faultyConn) Write(frame []byte) (int, error) {
+// Write passes the frames on one at a time.
+func (c *faultyConn) Write(frames []byte) (int, error) {
+	for rest := frames; len(rest) > 0; {
+		size := 4 + int32At(rest, 0)
+		if _, err := c.writeFrame(rest[:size]); err != nil {
+			return 0, err
+		}
+		rest = rest[size:]
+	}
+	return len(frames), nil
+}
+
+func (c *faultyConn) writeFrame(frame []byte) (int, error) {
 	if c.client.partitioned.Load() {
 		return len(frame), nil
 	}
@@ -249,6 +261,7 @@ func (c *faultyConn) Read(p []byte) (int, error) {
 			c.client.connectReply.Store(&frame)
 		case int32At(frame, 4) == -1:
 			c.client.notifications.Add(1)
+		case c.doomedXid.Load() == 0: // SASL uses that number.
 		case int32At(frame, 4) == c.doomedXid.Load() && int32At(frame, 16) == 0:
 			c.client.partitioned.Store(c.client.staysDown.Load())
 			c.client.loseReplyTo.Store(0)

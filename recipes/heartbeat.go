@@ -1,7 +1,6 @@
 package recipes
 
 import (
-	"net"
 	"time"
 
 	"github.com/go-zookeeper/zk"
@@ -41,10 +40,10 @@ func (s *session) sendHeartbeats() {
 	var patientUntil time.Time
 	for s.ctx.Err() == nil {
 		s.mu.Lock()
-		socket, reconnected := s.socket, s.reconnected
+		drop, reconnected := s.drop, s.reconnected
 		s.mu.Unlock()
 		sent := time.Now()
-		if s.heartbeat(socket, sent.Before(patientUntil)) == nil {
+		if s.heartbeat(drop, sent.Before(patientUntil)) == nil {
 			s.trust.prolong(sent.Add(s.heartbeats(trustedHeartbeats)))
 			giveUp.Reset(s.heartbeats(patienceWithEnsemble))
 		}
@@ -60,20 +59,20 @@ func (s *session) sendHeartbeats() {
 }
 
 // heartbeat is a write while a lease is held, because a server that is cut off from the others answers reads.
-// If the answer is overdue it closes socket, and zk.Conn takes the session to the next server.
-func (s *session) heartbeat(socket net.Conn, patient bool) error {
+// If the answer is overdue it drops the connection, and the session moves to the next server.
+func (s *session) heartbeat(drop func(), patient bool) error {
 	lease := s.anyLease()
 	patience := s.heartbeats(patienceWithoutLease)
 	if lease != "" && !patient {
 		patience = s.heartbeats(patienceWithLease)
 	}
-	overdue := time.AfterFunc(patience, func() { closeSilent(socket) })
+	overdue := time.AfterFunc(patience, drop)
 	defer overdue.Stop()
 	if lease != "" {
 		return ignore(s.checkWithQuorum(lease), zk.ErrNoNode) // That answer also comes from the quorum.
 	}
-	_, _, err := s.conn.Exists("/")
-	return ignore(err, zk.ErrNoAuth)
+	_, err := s.stat("/")
+	return ignore(err, zk.ErrNoAuth, zk.ErrNoNode)
 }
 
 func (s *session) anyLease() string {
@@ -85,9 +84,9 @@ func (s *session) anyLease() string {
 	return ""
 }
 
-// connectTimeout is the time that a server gets to accept a connection and answer. If it is silent, another
+// ConnectTimeout is the time that a server gets to accept a connection and answer. If it is silent, another
 // can still be tried before a lease or the session ends.
-func (s *session) connectTimeout() time.Duration {
+func (s *session) ConnectTimeout() time.Duration {
 	if s.anyLease() != "" {
 		return max(s.trust.remaining()/2, s.heartbeats(1))
 	}

@@ -11,9 +11,11 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/zkclient"
 )
 
-// Lease is the ownership of a lock, a leadership or a queue item. It lasts until it is released or lost.
+// Lease is the ownership of a lock, a leadership, a queue item or a share of a semaphore. It lasts until it
+// is released or lost.
 //
 // Do the protected work under [Lease.Context]. That alone cannot stop a process that was paused past its
 // session timeout and resumes in the middle of a write. To be safe against that, send [Lease.Token] with each
@@ -97,11 +99,11 @@ func newLease(ctx context.Context, t *ticket) (*Lease, error) {
 // confirm reads the token, and has a quorum confirm the ticket within one period of trust.
 func (l *Lease) confirm() error {
 	t, s := l.ticket, l.ticket.session
-	_, stat, err := s.conn.Get(t.path)
+	znode, err := s.send(zkclient.GetOp(t.path, false))
 	if err != nil {
 		return err
 	}
-	l.token, l.trusted = stat.Czxid, s.trust.latest()
+	l.token, l.trusted = int64(znode.Stat.Czxid), s.trust.latest()
 	if err := s.checkWithQuorum(t.path); err != nil {
 		return err
 	}
@@ -126,6 +128,7 @@ func (l *Lease) monitor() {
 	if !errors.Is(context.Cause(l.ctx), ErrLost) {
 		return
 	}
+	s.client.cfg.Logger.Warn("a lease is lost", "path", path.Dir(t.path), "error", context.Cause(l.ctx))
 	if l.trusted.Err() != nil {
 		// The session may live on. Unless it calls Release, the holder gets as long to stop as before an expiry.
 		clock.Sleep(t.deleted, s.heartbeats(heartbeatsPerTimeout-trustedHeartbeats))

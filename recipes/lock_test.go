@@ -154,7 +154,7 @@ func TestConnect_TakesAListOfAddresses(t *testing.T) {
 		c := f.connectWith(recipes.Config{Servers: []string{list}, SessionTimeout: time.Minute})
 		f.must(c.SetConfig(f.ctx, f.path, nil))
 	}
-	for _, list := range []string{zoo.Addr() + ",", zoo.Addr() + "/chroot"} {
+	for _, list := range []string{zoo.Addr() + ",", zoo.Addr() + "/chroot," + zoo.Addr()} {
 		if _, err := recipes.Connect(f.ctx, recipes.Config{Servers: []string{list}}); err == nil {
 			t.Errorf("%q was accepted", list)
 		}

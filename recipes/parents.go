@@ -1,11 +1,16 @@
 package recipes
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"path"
 	"slices"
 
 	"github.com/go-zookeeper/zk"
+
+	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/zkclient"
 )
 
 // Recipes on ever new paths must leave nothing behind, but any client may store a value or an ACL in one of
@@ -17,38 +22,53 @@ import (
 // not disturb those who read them.
 
 // isRemovable reports whether a recipe has created the znode, and nobody has set its value or ACL since.
-func isRemovable(stat *zk.Stat) bool {
+func isRemovable(stat *jute.Stat) bool {
 	isMarked := stat.Version == 1 && stat.Mzxid == stat.Czxid && stat.DataLength == 0
 	return isMarked && stat.Aversion == 0
 }
 
 // isWritten reports whether the znode's value or ACL was set after its creation.
-func isWritten(stat *zk.Stat) bool { return stat.Mzxid != stat.Czxid || stat.Aversion != 0 }
+func isWritten(stat *jute.Stat) bool { return stat.Mzxid != stat.Czxid || stat.Aversion != 0 }
 
-// create creates a znode and its missing parents.
+// createOp returns the request that creates a znode with the client's ACL.
 //
 // ZooKeeper does not tell clients which znodes are containers. So that looksLikeContainer can guess, a
 // container gets empty data, as Curator's do, and a persistent znode without a value gets null.
-func (s *session) create(znode string, data []byte, flags int32) (string, error) {
-	request := s.conn.Create
+func (c *Client) createOp(znode string, data []byte, flags int32) zkclient.Op {
 	switch flags {
-	case zk.FlagContainer:
-		request, data = s.conn.CreateContainer, []byte{}
-	case zk.FlagPersistent:
+	case jute.FlagContainer:
+		data = []byte{}
+	case jute.FlagPersistent:
 		if len(data) == 0 {
 			data = nil
 		}
 	}
+	return zkclient.CreateOp(zkclient.Node{Path: znode, Data: data, ACL: c.acl, Flags: flags})
+}
+
+// createChroot creates the chroot if it is missing. The recipes never remove it.
+func (s *session) createChroot() error {
+	if err := s.conn.EnsurePath(context.Background(), "/", s.client.acl); err != nil {
+		return fmt.Errorf("cannot create the chroot %q: %w", s.client.settings.Chroot, publicError(err))
+	}
+	return nil
+}
+
+// create creates a znode and its missing parents.
+func (s *session) create(znode string, data []byte, flags int32) (string, error) {
+	if znode == "/" {
+		return znode, s.createChroot()
+	}
 	for {
-		created, err := request(znode, data, flags, s.client.cfg.ACL)
+		created, err := s.send(s.client.createOp(znode, data, flags))
 		if !errors.Is(err, zk.ErrNoNode) {
-			return created, err
+			return created.Path, err
 		}
 		switch dir := path.Dir(znode); flags {
-		case zk.FlagEphemeralSequential:
-			_, err = s.create(dir, nil, zk.FlagContainer)
-		case zk.FlagPersistent:
-			_, err = s.create(dir, nil, zk.FlagPersistent)
+		case jute.FlagEphemeralSequential:
+			_, err = s.create(dir, nil, jute.FlagContainer)
+		case jute.FlagPersistent:
+			_, err = s.create(dir, nil, jute.FlagPersistent)
 		default:
 			err = s.createParents(dir)
 		}
@@ -60,6 +80,9 @@ func (s *session) create(znode string, data []byte, flags int32) (string, error)
 
 // createParents creates dir and its ancestors where they are missing.
 func (s *session) createParents(dir string) error {
+	if dir == "/" {
+		return s.createChroot()
+	}
 	for {
 		err := s.createParent(dir)
 		if !errors.Is(err, zk.ErrNoNode) {
@@ -77,46 +100,44 @@ func (s *session) createParent(dir string) error {
 	if err != nil {
 		return err
 	}
-	acl := s.client.cfg.ACL
+	create := s.client.createOp(dir, nil, jute.FlagPersistent)
 	if !mustStay {
-		_, err = s.conn.Multi(&zk.CreateRequest{Path: dir, Acl: acl}, &zk.SetDataRequest{Path: dir})
+		_, err = s.send(zkclient.MultiOp(create, zkclient.SetOp(dir, nil, 0)))
 		if !errors.Is(err, zk.ErrNoAuth) {
 			return err
 		}
 	}
-	_, err = s.conn.Create(dir, nil, zk.FlagPersistent, acl)
+	_, err = s.send(create)
 	return err
 }
 
 // beginsProtectedTree reports whether only dir's ACL would keep strangers from creating the znodes below it.
 func (s *session) beginsProtectedTree(dir string) (bool, error) {
-	anyoneCreates := func(a zk.ACL) bool { return a.Scheme == "world" && a.Perms&zk.PermCreate != 0 }
-	if slices.ContainsFunc(s.client.cfg.ACL, anyoneCreates) {
+	anyoneCreates := func(a jute.ACL) bool { return a.ID.Scheme == "world" && a.Perms&jute.PermCreate != 0 }
+	if slices.ContainsFunc(s.client.acl, anyoneCreates) {
 		return false, nil
 	}
-	above, _, err := s.conn.GetACL(path.Dir(dir))
+	above, _, err := s.acl(path.Dir(dir))
 	return slices.ContainsFunc(above, anyoneCreates), ignore(err, zk.ErrNoNode, zk.ErrNoAuth)
 }
 
 // looksLikeContainer reports whether a znode has had a child, and still has the data that containers get.
 func (s *session) looksLikeContainer(znode string) (bool, error) {
-	exists, stat, err := s.conn.Exists(znode)
+	stat, err := s.stat(znode)
 	switch {
 	case err != nil:
 		return false, err
-	case !exists:
-		return false, zk.ErrNoNode
 	case stat.Version != 0 || stat.DataLength > 0 || stat.Cversion == 0:
 		return false, nil
 	}
-	data, _, err := s.conn.Get(znode)
-	return err == nil && data != nil && len(data) == 0, err
+	current, err := s.send(zkclient.GetOp(znode, false))
+	return err == nil && current.Data != nil && len(current.Data) == 0, err
 }
 
 // keepIfContainer keeps a znode that looks like a container, or returns zk.ErrNoNode. Curator and release
 // 0.4.0 make all parents containers, so a value stored at /a would vanish with their lock /a/lock.
 func (s *session) keepIfContainer(znode string) error {
-	if _, err := s.conn.Sync(znode); err != nil {
+	if err := s.sync(); err != nil {
 		return err
 	}
 	if isContainer, err := s.looksLikeContainer(znode); !isContainer {
@@ -131,15 +152,15 @@ func (s *session) keepQueueIfWritten(items string) error {
 	if isContainer, err := s.looksLikeContainer(items); !isContainer {
 		return err
 	}
-	if _, err := s.conn.Sync(items); err != nil {
+	if err := s.sync(); err != nil {
 		return err
 	}
 	for dir := items; dir != "/"; dir = path.Dir(dir) {
-		exists, stat, err := s.conn.Exists(dir)
-		if errors.Is(err, zk.ErrNoAuth) || err == nil && exists && isWritten(stat) {
+		stat, err := s.stat(dir)
+		if errors.Is(err, zk.ErrNoAuth) || err == nil && isWritten(stat) {
 			return s.keep(items)
 		}
-		if err != nil {
+		if ignore(err, zk.ErrNoNode) != nil {
 			return err
 		}
 	}
@@ -148,8 +169,10 @@ func (s *session) keepQueueIfWritten(items string) error {
 
 const keepName = "_recipes_keep"
 
+func isKeep(name string) bool { return name == keepName }
+
 // keep gives a znode a persistent child, so that ZooKeeper removes neither it nor the containers above it.
 func (s *session) keep(znode string) error {
-	_, err := s.conn.Create(znode+"/"+keepName, nil, zk.FlagPersistent, s.client.cfg.ACL)
+	_, err := s.send(s.client.createOp(znode+"/"+keepName, nil, jute.FlagPersistent))
 	return ignore(err, zk.ErrNodeExists, zk.ErrNoChildrenForEphemerals)
 }

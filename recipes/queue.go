@@ -9,6 +9,9 @@ import (
 	"strings"
 
 	"github.com/go-zookeeper/zk"
+
+	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/zkclient"
 )
 
 // The znodes below a queue's path.
@@ -18,6 +21,7 @@ const (
 	consumersDir = "/consumers" // a lock, whose holder alone watches for an item and claims it
 	claimsDir    = "/claims"    // a ticket for each item in progress, labelled with the item's name
 	itemPrefix   = "item-"
+	offerPrefix  = "qn-" // Curator's consumers ignore other names.
 )
 
 // maxQueueItems bounds the listing that every Take reads. Concurrent producers can each exceed it by one.
@@ -26,6 +30,17 @@ const maxQueueItems = 10_000
 // Put appends an item to the queue at path. The item is stored once even if the connection is lost meanwhile.
 // After an error it is not stored, unless the error matches [ErrOutcomeUnknown].
 func (c *Client) Put(ctx context.Context, path string, data []byte) error {
+	return c.put(ctx, path, itemPrefix, data)
+}
+
+// Offer is [Client.Put] for a queue that is shared with a SimpleDistributedQueue of Curator at path/items.
+// Its consumers take only the items of Offer, whereas [Client.Take] takes all. They also ignore claims: if one
+// takes an item that is claimed, both process it, and [Item.Ack] returns [zk.ErrNoNode].
+func (c *Client) Offer(ctx context.Context, path string, data []byte) error {
+	return c.put(ctx, path, offerPrefix, data)
+}
+
+func (c *Client) put(ctx context.Context, path, prefix string, data []byte) error {
 	return c.run(ctx, operation{name: "put", path: path, data: data}, func(s *session) error {
 		if err := s.do(ctx, func() error { return s.prepareQueue(path) }); err != nil {
 			return err
@@ -37,9 +52,7 @@ func (c *Client) Put(ctx context.Context, path string, data []byte) error {
 			return err
 		}
 		defer t.discard()
-		item := &zk.CreateRequest{
-			Path: path + itemsDir + "/" + itemPrefix, Data: bytes.Clone(data), Acl: c.cfg.ACL, Flags: zk.FlagSequence,
-		}
+		item := c.createOp(path+itemsDir+"/"+prefix, bytes.Clone(data), jute.FlagPersistentSequential)
 		err = t.redeem(ctx, item)
 		if errors.Is(err, zk.ErrNoNode) {
 			return errDeleted // The empty queue has just been removed, so start again.
@@ -54,12 +67,12 @@ func (s *session) prepareQueue(queue string) error {
 	defer s.creating.Add(-1)
 	defer s.client.used.add(usedDir{path: queue + producersDir, isLine: true}) // No ticket may follow.
 	items := queue + itemsDir
-	exists, stat, err := s.conn.Exists(items)
+	stat, err := s.stat(items)
 	switch {
+	case errors.Is(err, zk.ErrNoNode):
+		return s.createParents(items)
 	case err != nil:
 		return err
-	case !exists:
-		return s.createParents(items)
 	case stat.NumChildren >= maxQueueItems:
 		return ErrQueueFull
 	}
@@ -94,29 +107,18 @@ func (c *Client) Take(ctx context.Context, path string) (*Item, error) {
 	return item, err
 }
 
-func (s *session) awaitUnclaimed(ctx context.Context, queue string) (string, error) {
-	for {
-		claims, err := s.watchOrCreation(ctx, queue+claimsDir, watchChildren)
-		if err != nil {
-			return "", err
-		}
-		items, err := s.watchOrCreation(ctx, queue+itemsDir, watchChildren)
-		if err != nil {
-			return "", err
-		}
-		if name, err := s.firstUnclaimed(ctx, queue); name != "" || err != nil {
-			return name, err
-		}
-		if err := s.await(ctx, claims, items.fired); err != nil {
-			return "", err
-		}
-	}
+func (s *session) awaitUnclaimed(ctx context.Context, queue string) (name string, err error) {
+	err = s.watchUntil(ctx, func(w *watcher) (_ bool, err error) {
+		name, err = firstUnclaimed(ctx, w, queue)
+		return name != "", err
+	})
+	return name, err
 }
 
 // firstUnclaimed reads the claims before the items. In the other order an item that is acknowledged in
 // between would look unclaimed.
-func (s *session) firstUnclaimed(ctx context.Context, queue string) (string, error) {
-	claims, err := s.children(ctx, queue+claimsDir)
+func firstUnclaimed(ctx context.Context, w *watcher, queue string) (string, error) {
+	claims, err := w.children(ctx, queue+claimsDir)
 	if err != nil {
 		return "", err
 	}
@@ -126,8 +128,8 @@ func (s *session) firstUnclaimed(ctx context.Context, queue string) (string, err
 		_, number := splitSequence(strings.TrimSuffix(prefix, "-"))
 		claimed[number] = true
 	}
-	items, err := s.sequentialChildren(ctx, queue+itemsDir)
-	for _, name := range items {
+	items, err := w.children(ctx, queue+itemsDir)
+	for _, name := range inSequence(items) {
 		if _, number := splitSequence(name); !claimed[number] {
 			return name, nil
 		}
@@ -170,7 +172,7 @@ func (i *Item) Ack(ctx context.Context) error {
 	s := i.ticket.session
 	err := s.do(ctx, func() error { return s.keepQueueIfWritten(path.Dir(i.path)) })
 	if ignore(err, zk.ErrNoAuth) == nil {
-		err = i.ticket.redeem(ctx, &zk.DeleteRequest{Path: i.path, Version: -1})
+		err = i.ticket.redeem(ctx, zkclient.DeleteOp(i.path, AnyVersion))
 	}
 	if errors.Is(err, context.Canceled) {
 		err = cmp.Or(i.lost(), err)

@@ -204,13 +204,12 @@ func TestDigest_IsSentInEverySession(t *testing.T) {
 func TestBadInput(t *testing.T) {
 	f := newFixture(t)
 	c := f.connect()
-	errorOf := func(_ any, err error) error { return err }
 	for _, path := range []string{"", "/", "a", "/a/", "/a/../b", "/a\x00", "/" + strings.Repeat("a", 512)} {
 		f.wantError(errorOf(c.Lock(f.ctx, path)), zk.ErrInvalidPath)
 	}
 	for want, err := range map[string]error{
 		"Servers is empty":     errorOf(recipes.Connect(f.ctx, recipes.Config{})),
-		"not one host:port":    errorOf(recipes.Connect(f.ctx, recipes.Config{Servers: []string{servers[0] + "/chroot"}})),
+		"not one host:port":    errorOf(recipes.Connect(f.ctx, recipes.Config{Servers: []string{servers[0] + " other"}})),
 		"SessionTimeout is 10": errorOf(recipes.Connect(f.ctx, recipes.Config{Servers: servers, SessionTimeout: 10})),
 		"the limit is 1000000": c.Put(f.ctx, f.path, make([]byte, 1_000_001)),
 		"0 parties":            c.Barrier(f.ctx, f.path, 0),
@@ -230,12 +229,17 @@ func TestConnect_ToAnotherProtocol(t *testing.T) {
 	f := newFixture(t)
 	ctx, cancel := context.WithCancel(f.ctx)
 	defer cancel()
-	dial := func(context.Context, string, string) (net.Conn, error) {
+	dials := 0
+	dial := func(attempt context.Context, _, _ string) (net.Conn, error) {
+		if dials++; dials > 1 {
+			cancel()
+			<-attempt.Done()
+			return nil, attempt.Err()
+		}
 		client, server := net.Pipe()
 		go func() {
 			readFrame(server)
-			fmt.Fprint(server, "HTTP/1.1 400 Bad Request\r\n") // It returns when the client hangs up.
-			cancel()
+			fmt.Fprint(server, "HTTP/1.1 400 Bad Request\r\n")
 		}()
 		return client, nil
 	}

@@ -4,47 +4,48 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"slices"
 	"time"
 
 	"github.com/go-zookeeper/zk"
 
 	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/zkclient"
 )
 
 // retryPause separates the attempts of a request whose connection was lost.
 const retryPause = 20 * time.Millisecond
 
-var errWriteFailed = errors.New("writing to ZooKeeper failed")
+// send makes one attempt at a request. Only a lost connection interrupts it, so that its caller learns of
+// every znode that it creates.
+func (s *session) send(op zkclient.Op) (zkclient.Result, error) {
+	result := s.conn.Do(context.Background(), op)
+	return result, publicError(result.Err)
+}
 
-// ignore returns nil if err is one of the expected errors, and err otherwise.
-func ignore(err error, expected ...error) error {
-	if isAny(err, expected...) {
-		return nil
-	}
+// sync makes one attempt to have the server catch up with the leader.
+func (s *session) sync() error {
+	_, err := s.send(zkclient.SyncOp("/"))
 	return err
 }
 
-func isAny(err error, targets ...error) bool {
-	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
+func (s *session) stat(znode string) (*jute.Stat, error) {
+	result, err := s.send(zkclient.ExistsOp(znode, false))
+	return &result.Stat, err
 }
 
-func isDisconnect(err error) bool {
-	return isAny(err,
-		zk.ErrConnectionClosed, zk.ErrNoServer, zk.ErrClosing, zk.ErrSessionMoved, errWriteFailed)
+func (s *session) acl(znode string) ([]jute.ACL, *jute.Stat, error) {
+	acl, stat, err := s.conn.ACL(context.Background(), znode)
+	return acl, stat, publicError(err)
 }
 
-// markUnknown adds ErrOutcomeUnknown to an error that ended a write before its reply came.
-func markUnknown(err error) error {
-	if isAny(err, ErrLost, ErrClosed, context.Canceled, context.DeadlineExceeded) {
-		return fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
-	}
-	return err
+func (s *session) deleteIfExists(znode string) error {
+	_, err := s.send(zkclient.DeleteOp(znode, AnyVersion))
+	return ignore(err, zk.ErrNoNode)
 }
 
 // retry repeats a request until it is answered, or ctx or the session ends. A repetition sees whatever the
-// earlier attempts did. The request in flight is not interrupted; fetch and do return without waiting for it.
+// earlier attempts did.
 func (s *session) retry(ctx context.Context, request func() error) error {
 	for first := true; ; first = false {
 		err := cmp.Or(ctx.Err(), s.ctx.Err())
@@ -52,7 +53,7 @@ func (s *session) retry(ctx context.Context, request func() error) error {
 			return cmp.Or(context.Cause(s.ctx), err)
 		}
 		if !first {
-			_, err = s.conn.Sync("/")
+			err = publicError(s.conn.Sync(ctx, "/"))
 		}
 		if err == nil {
 			err = request()
@@ -60,6 +61,8 @@ func (s *session) retry(ctx context.Context, request func() error) error {
 		switch {
 		case errors.Is(err, zk.ErrSessionExpired):
 			s.end(errExpired)
+		case errors.Is(err, zk.ErrAuthFailed) && s.conn.State() == zkclient.AuthFailed:
+			s.end(errRejected)
 		case isDisconnect(err):
 			clock.Sleep(ctx.Done(), retryPause)
 		default:
@@ -68,49 +71,55 @@ func (s *session) retry(ctx context.Context, request func() error) error {
 	}
 }
 
-// fetch is retry for a request with a result. It returns as soon as ctx ends.
-func fetch[T any](ctx context.Context, s *session, request func() (T, error)) (T, error) {
-	var result, zero T
+// do is retry for steps that use send. It returns as soon as ctx ends, and lets the attempt finish.
+func (s *session) do(ctx context.Context, steps func() error) error {
 	done := make(chan error, 1)
-	go func() {
-		done <- s.retry(ctx, func() (err error) {
-			result, err = request()
-			return err
-		})
-	}()
+	go func() { done <- s.retry(ctx, steps) }()
 	select {
 	case err := <-done:
-		return result, err
+		return err
 	case <-ctx.Done():
-		return zero, ctx.Err()
+		return ctx.Err()
 	}
 }
 
-// do is fetch for a request without a result.
-func (s *session) do(ctx context.Context, request func() error) error {
-	_, err := fetch(ctx, s, func() (struct{}, error) { return struct{}{}, request() })
+// requestAll pipelines requests that are safe to repeat, until each has an answer. That may be a refusal.
+func (s *session) requestAll(ctx context.Context, ops ...zkclient.Op) (answers []zkclient.Result, err error) {
+	err = s.retry(ctx, func() error {
+		for _, result := range s.conn.Pipeline(ctx, ops[len(answers):]) {
+			result.Err = publicError(result.Err)
+			if isSessionFailure(result.Err) {
+				return result.Err
+			}
+			answers = append(answers, result)
+		}
+		return nil
+	})
+	return answers, err
+}
+
+// request is requestAll for one request.
+func (s *session) request(ctx context.Context, op zkclient.Op) (zkclient.Result, error) {
+	answers, err := s.requestAll(ctx, op)
+	if err != nil {
+		return zkclient.Result{}, err
+	}
+	return answers[0], answers[0].Err
+}
+
+// catchUp makes later reads see the writes that other clients have completed.
+func (s *session) catchUp(ctx context.Context) error {
+	_, err := s.request(ctx, zkclient.SyncOp("/"))
 	return err
 }
 
 // children lists a znode's children. A missing znode has none.
 func (s *session) children(ctx context.Context, dir string) ([]string, error) {
-	return fetch(ctx, s, func() ([]string, error) {
-		names, _, err := s.conn.Children(dir)
-		return names, ignore(err, zk.ErrNoNode)
-	})
+	result, err := s.request(ctx, zkclient.ChildrenOp(dir, false))
+	return result.Children, ignore(err, zk.ErrNoNode)
 }
 
 func (s *session) data(ctx context.Context, znode string) ([]byte, error) {
-	return fetch(ctx, s, func() ([]byte, error) {
-		data, _, err := s.conn.Get(znode)
-		return data, err
-	})
-}
-
-// transact runs a transaction, which must fail if it is applied a second time.
-func (s *session) transact(ctx context.Context, ops ...any) error {
-	return s.do(ctx, func() error {
-		_, err := s.conn.Multi(ops...)
-		return err
-	})
+	result, err := s.request(ctx, zkclient.GetOp(znode, false))
+	return result.Data, err
 }

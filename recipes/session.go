@@ -2,8 +2,8 @@ package recipes
 
 import (
 	"context"
-	"fmt"
-	"net"
+	"errors"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,111 +11,128 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/zkclient"
 )
 
-var (
-	errExpired     = fmt.Errorf("%w: %w", ErrLost, zk.ErrSessionExpired)
-	errUnreachable = fmt.Errorf("%w: ZooKeeper is unreachable", ErrLost)
-	errDeleted     = fmt.Errorf("%w: its znode was deleted", ErrLost)
-)
+// closeTimeout is how long a closed client waits for the server to confirm the end of its session.
+const closeTimeout = time.Second
 
-// session is exactly one ZooKeeper session. A zk.Conn replaces an expired session silently, and would then
-// send requests that rely on the ephemeral znodes of the old one. Here it cannot dial once ctx has ended.
+// session is exactly one ZooKeeper session, so its requests can rely on its ephemeral znodes. It is the
+// zkclient.Supervisor of its connections.
 type session struct {
-	client  *Client
-	conn    *zk.Conn
-	events  <-chan zk.Event // closed when conn has stopped
-	ctx     context.Context
-	end     context.CancelCauseFunc
-	timeout atomic.Int64 // in nanoseconds: as requested, and then as negotiated
-	trust   trust
+	client   *Client
+	conn     *zkclient.Session
+	ctx      context.Context
+	end      context.CancelCauseFunc
+	timeout  atomic.Int64 // in nanoseconds: as requested, and then as negotiated
+	trust    trust
+	watches  subscriptions
+	attempts int // to connect, since the last that succeeded; only for the methods of zkclient.Supervisor
 
 	ephemerals sync.Map      // the usedDir of each of its ephemeral znodes, by path
 	creating   atomic.Int32  // the calls in progress that may create removable parents
 	swept      chan struct{} // closed after the last sweep; nil unless the session was established
 
 	mu          sync.Mutex
-	socket      net.Conn
-	dialedAt    time.Time     // when socket was opened
-	reconnected chan struct{} // closed and replaced at each successful connection
-	watches     map[watchKey]<-chan zk.Event
+	drop        func()          // ends the latest connection
+	reconnected chan struct{}   // closed and replaced at each successful connection
 	leases      map[string]bool // the paths of their znodes
 }
 
-func newSession(c *Client) *session {
-	s := &session{
-		client: c, reconnected: make(chan struct{}),
-		watches: map[watchKey]<-chan zk.Event{}, leases: map[string]bool{},
-	}
+// openSession returns without waiting for a connection.
+func openSession(c *Client) *session {
+	s := &session{client: c, reconnected: make(chan struct{}), leases: map[string]bool{}}
+	s.watches.watchers = map[watchKey]map[*watcher]bool{}
 	s.ctx, s.end = context.WithCancelCause(c.ctx)
 	s.timeout.Store(int64(c.cfg.SessionTimeout))
+	settings := c.settings
+	settings.Supervisor, settings.OnEvent = s, s.onEvent
+	s.conn = zkclient.Open(settings)
+	if c.cfg.Digest != "" {
+		s.conn.AddAuth("digest", []byte(c.cfg.Digest))
+	}
 	return s
 }
 
 // establish waits until the session is open and authenticated, and starts its heartbeats and sweeps.
-func (s *session) establish() (err error) {
-	cfg := &s.client.cfg
-	s.conn, s.events, err = zk.Connect(cfg.Servers, cfg.SessionTimeout, zk.WithDialer(s.dial),
-		zk.WithHostProvider(new(serverList)), zk.WithEventCallback(s.onEvent), zk.WithLogger(discardLogger{}))
+func (s *session) establish() error {
+	// This server may lag behind the one that served the previous session.
+	err := s.catchUp(s.ctx)
+	if errors.Is(err, errRejected) {
+		return s.client.withConnectError(zk.ErrAuthFailed)
+	}
 	if err != nil {
 		return err
 	}
-	err = s.do(s.ctx, func() error {
-		if cfg.Digest != "" {
-			if err := s.conn.AddAuth("digest", []byte(cfg.Digest)); err != nil {
-				return err
-			}
-		}
-		// This server may lag behind the one that served the previous session.
-		_, err := s.conn.Sync("/")
-		return err
-	})
-	if err == nil {
-		s.client.wg.Go(s.sendHeartbeats)
-		s.swept = make(chan struct{})
-		s.client.wg.Go(s.runSweeps)
-	}
-	return err
+	s.client.wg.Go(s.sendHeartbeats)
+	s.swept = make(chan struct{})
+	s.client.wg.Go(s.runSweeps)
+	return nil
 }
 
-func (s *session) onEvent(e zk.Event) {
+func (s *session) onEvent(e zkclient.Event) {
 	switch {
-	case e.Type != zk.EventSession:
-		s.forgetWatches(e)
-	case e.State == zk.StateExpired:
+	case e.Type != jute.EventNone:
+		s.watches.notify(e)
+	case e.State == zkclient.Expired:
 		s.end(errExpired)
-	case e.State == zk.StateHasSession:
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.trust.begin(s.ctx, s.dialedAt.Add(s.heartbeats(trustedHeartbeats)), s.closeSocket)
-		close(s.reconnected)
-		s.reconnected = make(chan struct{})
+	case e.State == zkclient.AuthFailed:
+		s.end(errRejected)
 	}
+}
+
+// Connected begins a period of trust, unless one is in progress.
+func (s *session) Connected(c zkclient.Connection) {
+	s.client.cfg.Logger.Info("connected to ZooKeeper", "server", c.Server, "timeout", c.Timeout)
+	s.client.connectErr.Store(nil)
+	s.attempts = 0
+	s.timeout.Store(int64(c.Timeout))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.drop = c.Drop
+	s.trust.begin(s.ctx, c.Began.Add(s.heartbeats(trustedHeartbeats)), s.reconnect)
+	close(s.reconnected)
+	s.reconnected = make(chan struct{})
+}
+
+// Disconnected asks for a longer pause only when all servers have failed in turn.
+func (s *session) Disconnected(cause error) time.Duration {
+	if s.ctx.Err() == nil {
+		s.client.connectErr.Store(&cause)
+	}
+	allFailed := s.attempts > 0 && s.attempts%len(s.client.settings.Servers) == 0
+	s.attempts++
+	if !allFailed {
+		return retryPause
+	}
+	return retryPause + rand.N(min(s.heartbeats(1), time.Second))
+}
+
+func (s *session) reconnect() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.drop()
 }
 
 // checkWithQuorum returns nil or zk.ErrNoNode only if a quorum agrees that the session is alive.
 func (s *session) checkWithQuorum(path string) error {
-	_, err := s.conn.Multi(&zk.CheckVersionRequest{Path: path, Version: -1})
+	_, err := s.send(zkclient.MultiOp(zkclient.CheckOp(path, AnyVersion)))
 	return err
 }
 
 // close frees the connection of a session that has ended.
 func (s *session) close() {
-	if s.conn == nil {
-		return
-	}
 	if s.client.ctx.Err() == nil {
 		// The session is left to expire. Closing it would hand its locks over before their holders have stopped.
-		s.closeSocket()
-	} else if s.swept != nil {
+		s.conn.Abandon()
+		s.client.cfg.Logger.Warn("the ZooKeeper session has ended", "error", context.Cause(s.ctx))
+		return
+	}
+	if s.swept != nil {
 		clock.Sleep(s.swept, closeGrace)
 	}
+	giveUp := time.AfterFunc(closeTimeout, s.conn.Abandon)
+	defer giveUp.Stop()
 	s.conn.Close()
-	s.closeSocket()
-	for range s.events {
-	}
 }
-
-type discardLogger struct{}
-
-func (discardLogger) Printf(string, ...any) {}

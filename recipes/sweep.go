@@ -11,6 +11,8 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/zkclient"
 )
 
 // A client sweeps the paths that it has stopped using: it deletes their empty parents, as far up as those are
@@ -63,7 +65,7 @@ func (u *usedDirs) takeIdle(idle time.Duration) (dirs []usedDir) {
 func (s *session) createEphemeral(znode string, data []byte, flags int32) (string, error) {
 	s.creating.Add(1)
 	defer s.creating.Add(-1)
-	dir := usedDir{path: path.Dir(znode), isLine: flags == zk.FlagEphemeralSequential}
+	dir := usedDir{path: path.Dir(znode), isLine: flags == jute.FlagEphemeralSequential}
 	created, err := s.create(znode, data, flags)
 	if err == nil {
 		s.ephemerals.Store(created, dir)
@@ -118,14 +120,14 @@ var errKept = errors.New("the znode is kept")
 
 func (s *session) sweep(dir usedDir) {
 	err := s.deleteUpwards(dir)
-	if isDisconnect(err) || errors.Is(err, zk.ErrSessionExpired) {
+	if isSessionFailure(err) {
 		s.client.used.add(dir)
 	}
 }
 
 // deleteUpwards deletes dir and its ancestors, until one of them has to stay.
 func (s *session) deleteUpwards(dir usedDir) error {
-	if _, err := s.conn.Sync(dir.path); err != nil {
+	if err := s.sync(); err != nil {
 		return err
 	}
 	parent := dir.path
@@ -149,7 +151,7 @@ func (s *session) deleteUpwards(dir usedDir) error {
 // deleteLine deletes an empty line of tickets that is in the way of its parent's deletion. ZooKeeper would
 // remove that container too, but perhaps only after this client has gone.
 func (s *session) deleteLine(line string) error {
-	parentACL, parent, err := s.conn.GetACL(path.Dir(line))
+	parentACL, parent, err := s.acl(path.Dir(line))
 	if err != nil {
 		return err
 	}
@@ -160,7 +162,7 @@ func (s *session) deleteLine(line string) error {
 	if err != nil {
 		return err
 	}
-	acl, stat, err := s.conn.GetACL(line)
+	acl, stat, err := s.acl(line)
 	if err != nil {
 		return err
 	}
@@ -177,17 +179,17 @@ func (s *session) deleteItemsBeside(line string) error {
 		return nil
 	}
 	queue := path.Dir(line)
-	exists, stat, err := s.conn.Exists(queue)
-	if err != nil || !exists || stat.NumChildren != 1 {
-		return err
+	stat, err := s.stat(queue)
+	if err != nil || stat.NumChildren != 1 {
+		return ignore(err, zk.ErrNoNode)
 	}
 	return s.deleteParent(queue + itemsDir)
 }
 
 func (s *session) deleteParent(dir string) error {
-	exists, stat, err := s.conn.Exists(dir)
-	if err != nil || !exists {
-		return err
+	stat, err := s.stat(dir)
+	if err != nil {
+		return ignore(err, zk.ErrNoNode)
 	}
 	if !isRemovable(stat) {
 		return errKept
@@ -198,13 +200,10 @@ func (s *session) deleteParent(dir string) error {
 // deleteIfUnchanged deletes a znode unless it has a child, or got a value after stat was read. ZooKeeper
 // cannot make that depend on the ACL's version, but the check fails if a new ACL shuts this client out.
 // Nor can it tell a znode that others have deleted, created again and set once, all since stat was read.
-func (s *session) deleteIfUnchanged(znode string, stat *zk.Stat) error {
+func (s *session) deleteIfUnchanged(znode string, stat *jute.Stat) error {
 	if stat.NumChildren > 0 {
 		return errKept
 	}
-	_, err := s.conn.Multi(
-		&zk.CheckVersionRequest{Path: znode, Version: stat.Version},
-		&zk.DeleteRequest{Path: znode, Version: stat.Version},
-	)
+	_, err := s.send(zkclient.MultiOp(zkclient.CheckOp(znode, stat.Version), zkclient.DeleteOp(znode, stat.Version)))
 	return ignore(err, zk.ErrNoNode)
 }

@@ -11,6 +11,9 @@ import (
 	"strings"
 
 	"github.com/go-zookeeper/zk"
+
+	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/zkclient"
 )
 
 // sequenceDigits is the length of the number that ZooKeeper appends to the name of a sequential znode.
@@ -20,25 +23,39 @@ const sequenceDigits = 10
 // _c_UUID-LABEL and the sequence number. The UUID finds it again if the reply to its creation is lost.
 type ticket struct {
 	session *session
+	flags   int32
 	path    string
 	discard context.CancelFunc // has the znode deleted in the background
 	deleted chan struct{}      // closed when that has finished
 	err     error              // why it failed
 }
 
-// newTicket creates a ticket below dir. One goroutine creates and later deletes the znode, whether or not
-// the caller still waits, so that it is never left without an owner.
+// newTicket creates a ticket below dir.
 func (s *session) newTicket(ctx context.Context, dir, label string, data []byte) (*ticket, error) {
+	return s.issueTicket(ctx, dir, "_c_"+newUUID()+"-"+label, data, jute.FlagEphemeralSequential)
+}
+
+// newUnorderedTicket creates a ticket without a sequence number, named LABEL and a UUID. So dir does not
+// become a container, and never runs out of numbers.
+func (s *session) newUnorderedTicket(ctx context.Context, dir, label string) (*ticket, error) {
+	return s.issueTicket(ctx, dir, label+newUUID(), nil, jute.FlagEphemeral)
+}
+
+// issueTicket has one goroutine create and later delete the znode, whether or not the caller still waits, so
+// that it is never left without an owner.
+func (s *session) issueTicket(
+	ctx context.Context, dir, name string, data []byte, flags int32,
+) (*ticket, error) {
 	wanted, discard := context.WithCancel(s.ctx)
-	t := &ticket{session: s, discard: discard, deleted: make(chan struct{})}
+	t := &ticket{session: s, flags: flags, discard: discard, deleted: make(chan struct{})}
 	created, data := make(chan error, 1), bytes.Clone(data)
 	go func() {
 		defer close(t.deleted)
-		created <- t.create(ctx, dir+"/_c_"+newUUID()+"-"+label, data)
+		created <- t.create(ctx, dir+"/"+name, data)
 		<-wanted.Done()
 		if t.path != "" {
-			t.err = s.retry(s.ctx, func() error { return ignore(s.conn.Delete(t.path, -1), zk.ErrNoNode) })
-			s.forgetEphemeral(t.path, usedDir{path: dir, isLine: true})
+			t.err = s.retry(s.ctx, func() error { return s.deleteIfExists(t.path) })
+			s.forgetEphemeral(t.path, usedDir{path: dir, isLine: flags == jute.FlagEphemeralSequential})
 		}
 	}()
 	var err error
@@ -67,11 +84,11 @@ func (t *ticket) create(ctx context.Context, prefix string, data []byte) error {
 			return err
 		}
 		attempted = true
-		t.path, err = s.createEphemeral(prefix, data, zk.FlagEphemeralSequential)
+		t.path, err = s.createEphemeral(prefix, data, t.flags)
 		return err
 	})
 	// The server's counter has 32 bits. Numbers from its maximum onwards repeat or are negative.
-	if n := strings.TrimPrefix(t.path, prefix); err == nil && (n == "2147483647" || n[0] == '-') {
+	if n := strings.TrimPrefix(t.path, prefix); err == nil && (n == "2147483647" || strings.HasPrefix(n, "-")) {
 		return fmt.Errorf("the sequence numbers of %s are used up; delete that znode", path.Dir(prefix))
 	}
 	return err
@@ -79,8 +96,8 @@ func (t *ticket) create(ctx context.Context, prefix string, data []byte) error {
 
 func (s *session) findByPrefix(prefix string) (string, error) {
 	dir := path.Dir(prefix)
-	names, _, err := s.conn.Children(dir)
-	for _, name := range names {
+	listing, err := s.send(zkclient.ChildrenOp(dir, false))
+	for _, name := range listing.Children {
 		if found := dir + "/" + name; strings.HasPrefix(found, prefix) {
 			return found, nil
 		}
@@ -100,12 +117,12 @@ func (t *ticket) remove(ctx context.Context) error {
 }
 
 // redeem applies op exactly once, in a transaction that also deletes the ticket.
-func (t *ticket) redeem(ctx context.Context, op any) error {
+func (t *ticket) redeem(ctx context.Context, op zkclient.Op) error {
 	attempts := 0
 	return t.session.do(ctx, func() error {
 		attempts++
-		results, err := t.session.conn.Multi(&zk.DeleteRequest{Path: t.path, Version: -1}, op)
-		if attempts > 1 && len(results) > 0 && errors.Is(results[0].Error, zk.ErrNoNode) {
+		result, err := t.session.send(zkclient.MultiOp(zkclient.DeleteOp(t.path, AnyVersion), op))
+		if attempts > 1 && refusedStep(result.Err) == 0 && errors.Is(err, zk.ErrNoNode) {
 			return nil // The session is alive, so it was an earlier attempt that deleted the ticket.
 		}
 		return err
@@ -129,12 +146,17 @@ func splitSequence(name string) (prefix, number string) {
 
 // sequentialChildren lists the sequential znodes below dir in the order of their creation.
 func (s *session) sequentialChildren(ctx context.Context, dir string) ([]string, error) {
+	names, err := s.children(ctx, dir)
+	return inSequence(names), err
+}
+
+// inSequence keeps the names of sequential znodes, and sorts them in the order of their creation.
+func inSequence(names []string) []string {
 	number := func(name string) string {
 		_, n := splitSequence(name)
 		return n
 	}
-	names, err := s.children(ctx, dir)
 	names = slices.DeleteFunc(names, func(name string) bool { return number(name) == "" })
 	slices.SortFunc(names, func(a, b string) int { return strings.Compare(number(a), number(b)) })
-	return names, err
+	return names
 }

@@ -34,6 +34,22 @@ func reportResolved(ctx context.Context, addresses int) {
 	}
 }
 
+type spreadKey struct{}
+
+// SpreadDials makes a Dial with a deadline start the addresses of its name evenly over the first half of its
+// time. It then tries them all, however short the time. If the time is long, a near address that was abandoned
+// does not overtake a distant one.
+func SpreadDials(ctx context.Context) context.Context {
+	return context.WithValue(ctx, spreadKey{}, true)
+}
+
+func staggerFor(ctx context.Context, addresses int) time.Duration {
+	if deadline, ok := ctx.Deadline(); ok && ctx.Value(spreadKey{}) != nil {
+		return time.Until(deadline) / time.Duration(2*addresses-1)
+	}
+	return dialStagger
+}
+
 func (osNetwork) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	dial := func(ctx context.Context, addr string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", addr)
@@ -99,17 +115,18 @@ type dialResult struct {
 }
 
 // dialFirst returns the first connection that any of addrs accepts, or else the error of the first address.
-// The next address is dialed when an attempt fails or dialStagger has passed.
+// The next address is dialed when an attempt fails or has had its time.
 func dialFirst(
 	ctx context.Context, addrs []string, dial func(context.Context, string) (net.Conn, error),
 ) (conn net.Conn, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	results := make(chan dialResult)
+	step := staggerFor(ctx, len(addrs))
 	for next, pending := 0, 0; pending > 0 || conn == nil && next < len(addrs); {
 		var stagger <-chan time.Time
 		if i := next; conn == nil && i < len(addrs) {
-			next, pending, stagger = next+1, pending+1, time.After(dialStagger)
+			next, pending, stagger = next+1, pending+1, time.After(step)
 			go func() {
 				c, err := dial(ctx, addrs[i])
 				results <- dialResult{i, c, err}

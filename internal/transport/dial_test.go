@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/kalda/kalda/internal/clock"
 )
 
 type namedConn struct {
@@ -133,6 +135,30 @@ func TestADialLeavesASilentAddressWhenTheNameChanges(t *testing.T) {
 			})
 			if !errors.Is(err, want) || dials["old"] != 1 {
 				t.Errorf("to %s: %v after the dials %v", later, err, dials)
+			}
+		})
+	}
+}
+
+func TestSpreadDials(t *testing.T) {
+	for want, addrs := range map[string][]string{
+		"near": append(slices.Repeat([]string{"drops"}, 13), "near"),
+		"far":  {"far", "near"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var rotation Rotation
+			ctx, cancel := context.WithTimeout(SpreadDials(WithRotation(t.Context(), &rotation)), time.Second)
+			defer cancel()
+			_, err := dialFirst(ctx, addrs, func(ctx context.Context, addr string) (net.Conn, error) {
+				delay := map[string]time.Duration{"drops": time.Hour, "far": 300 * time.Millisecond, "near": time.Millisecond}[addr]
+				if !clock.Sleep(ctx.Done(), delay) {
+					return nil, ctx.Err()
+				}
+				conn, _ := net.Pipe()
+				return conn, nil
+			})
+			if err != nil || rotation.latest != want {
+				t.Errorf("reached %q, want %q: %v", rotation.latest, want, err)
 			}
 		})
 	}

@@ -24,6 +24,7 @@ type reply struct {
 	body  []byte
 	code  jute.Code
 	cause error
+	sent  bool // The request was handed to a connection.
 }
 
 // submit sends a call or queues it for the next connection. It blocks while MaxInFlight are unanswered.
@@ -64,6 +65,7 @@ func (s *Session) sendLocked(c *call) {
 func (s *Session) complete(c *call, r reply) {
 	if c.reply != nil {
 		<-s.slots
+		r.sent = c.xid != 0
 		c.reply <- r
 	}
 }
@@ -90,6 +92,7 @@ func (s *Session) await(ctx context.Context, c *call) reply {
 	case r := <-c.reply:
 		return r
 	default:
+		canceled.sent = c.xid != 0
 		return canceled
 	}
 }
@@ -97,7 +100,7 @@ func (s *Session) await(ctx context.Context, c *call) reply {
 // decode turns a reply into the response record of op, or into an error about path.
 func (r reply) decode(op jute.OpCode, path string) (jute.Record, error) {
 	if r.code != jute.OK {
-		return nil, &Error{Code: r.code, Path: path, Index: -1, Cause: r.cause}
+		return nil, &Error{Code: r.code, Path: path, Index: -1, Cause: r.cause, sent: r.sent}
 	}
 	resp := jute.NewResponse(op)
 	if resp != nil {

@@ -28,6 +28,8 @@ var (
 	errNoServers  = errors.New("the connect string names no server")
 )
 
+var errDropped = errors.New("the server did not answer in time")
+
 // conn is one connection to a server.
 type conn struct {
 	socket   net.Conn
@@ -97,6 +99,9 @@ func (c *conn) writeLoop(ctx context.Context, pingInterval time.Duration) {
 // dial connects within one server's share of the session timeout, and returns that share. A name that has
 // more addresses than the session has servers counts as one server for each.
 func (s *Session) dial(addr string, rotation *transport.Rotation) (net.Conn, time.Duration, error) {
+	if s.cfg.Supervisor != nil {
+		return s.dialWithin(s.cfg.Supervisor.ConnectTimeout(), addr, rotation)
+	}
 	share := s.timeout / time.Duration(len(s.cfg.Servers))
 	ctx, cancel := context.WithTimeout(s.ctx, share)
 	defer cancel()
@@ -124,30 +129,38 @@ func (s *Session) serve(addr string, rotation *transport.Rotation) error {
 	}
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
-	ctx, cancel := context.WithCancel(s.ctx)
-	defer cancel()
+	ctx, cancel := context.WithCancelCause(s.ctx)
+	defer cancel(nil)
 	tasks.Go(func() {
 		<-ctx.Done()
 		socket.Close()
 	})
 	// A server that accepts but never answers must not use up the whole session timeout.
-	_ = socket.SetDeadline(time.Now().Add(connectTimeout))
+	began := time.Now()
+	_ = socket.SetDeadline(began.Add(connectTimeout))
 	c, state, err := s.handshake(ctx, socket, addr)
 	if err != nil {
 		return err
 	}
 	_ = socket.SetDeadline(time.Time{})
+	if s.cfg.Supervisor != nil {
+		drop := func() { cancel(errDropped) }
+		s.cfg.Supervisor.Connected(Connection{Server: addr, Began: began, Timeout: s.timeout, Drop: drop})
+	}
 	if err := s.onConnect(c, state); err != nil {
 		return err
 	}
 	tasks.Go(func() {
 		c.writeLoop(ctx, min(s.timeout/3, 10*time.Second))
-		cancel()
+		cancel(nil)
 	})
 	for {
 		// Two thirds of the timeout leave time to find another server before the session expires.
 		_ = socket.SetReadDeadline(time.Now().Add(s.timeout * 2 / 3))
 		b, err := readFrame(c.in)
+		if err != nil && errors.Is(context.Cause(ctx), errDropped) {
+			return errDropped
+		}
 		if err != nil {
 			return err
 		}

@@ -1,4 +1,4 @@
-// Package zkclient is the ZooKeeper client of the tools and of brokers in ZooKeeper mode.
+// Package zkclient is the ZooKeeper client of the tools, of package recipes and of brokers in ZooKeeper mode.
 //
 // A Session connects to one server of a list and keeps the session alive. When the connection breaks, it
 // moves to the next server and restores its credentials and watches there. It ends when a server reports

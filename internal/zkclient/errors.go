@@ -15,6 +15,8 @@ type Error struct {
 	Path  string // without the chroot; empty if the request has none
 	Index int    // the operation of a multi that was refused, or -1 if the whole request failed
 	Cause error  // why no usable reply arrived; nil if the server sent Code
+
+	sent bool
 }
 
 func (e *Error) Unwrap() error { return e.Cause }
@@ -23,6 +25,13 @@ func (e *Error) Unwrap() error { return e.Cause }
 func IsUnknownOutcome(err error) bool {
 	e, ok := errors.AsType[*Error](err)
 	return ok && (e.Code == ConnectionLoss || errors.Is(e.Cause, jute.ErrMalformed))
+}
+
+// IsUnanswered reports whether the request that failed with err was sent and got no usable reply. Unlike
+// IsUnknownOutcome, it is false for a request that has only waited for a connection.
+func IsUnanswered(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && e.Cause != nil && (e.sent || e.Code == jute.MarshallingError)
 }
 
 func (e *Error) Error() string {

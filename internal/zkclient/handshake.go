@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"crypto/tls"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
@@ -20,7 +21,11 @@ var (
 	// Apache's secure port closes a plaintext connection without an alert.
 	errNoSession   = errors.New("no session; the server may lack a quorum or require TLS")
 	errCredentials = errors.New("no SASL credentials")
+
+	errNotZooKeeper = errors.New("the server's first reply is not ZooKeeper's; check the port and TLS")
 )
+
+const maxConnectReplyBytes = 1 << 10
 
 // SecurityCause returns the TLS or SASL failure behind a request's error, or nil if there is none.
 func SecurityCause(err error) error {
@@ -67,6 +72,8 @@ func (s *Session) connectSession(c *conn) (State, error) {
 		return 0, fmt.Errorf("%w: %w", errTLS, tlsinfo.ExplainHandshake(err))
 	case err != nil:
 		return 0, fmt.Errorf("%w: %w", errNoSession, err)
+	case binary.BigEndian.Uint32(first) > maxConnectReplyBytes:
+		return 0, errNotZooKeeper
 	}
 	b, err := readFrame(c.in)
 	if err != nil {

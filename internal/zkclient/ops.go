@@ -79,6 +79,9 @@ func ChildrenOp(path string, watch bool) Op {
 	return Op{code: jute.OpGetChildren2, node: Node{Path: path}, watch: watchIf(watch, watchChild)}
 }
 
+// SyncOp waits until the connected server has caught up with the leader.
+func SyncOp(path string) Op { return Op{code: jute.OpSync, node: Node{Path: path}} }
+
 // MultiOp applies creates, sets, deletes and checks atomically.
 func MultiOp(ops ...Op) Op { return Op{code: jute.OpMulti, ops: ops} }
 
@@ -143,6 +146,8 @@ func (s *Session) requestFor(op *Op) jute.Record {
 			return &jute.CreateTTLRequest{CreateRequest: *req, TTL: n.TTL}
 		}
 		return req
+	case jute.OpSync:
+		return &jute.PathOnly{Path: path}
 	case jute.OpSetData:
 		return &jute.SetDataRequest{Path: path, Data: n.Data, Version: op.version}
 	case jute.OpDelete, jute.OpCheck:

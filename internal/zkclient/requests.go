@@ -139,8 +139,7 @@ func (s *Session) SetACL(
 
 // Sync waits until the connected server has caught up with the leader.
 func (s *Session) Sync(ctx context.Context, path string) error {
-	_, err := request[jute.Record](ctx, s, jute.OpSync, path, &jute.PathOnly{Path: s.serverPath(path)})
-	return err
+	return s.Do(ctx, SyncOp(path)).Err
 }
 
 // Ephemerals lists this session's ephemeral nodes whose paths start with prefix.

@@ -117,11 +117,25 @@ func (s *Security) loadSASL(p map[string]string, log *slog.Logger) error {
 	if err != nil {
 		return fmt.Errorf("JAAS section %s: %w", section, err)
 	}
+	s.setSASL(client.Current, p)
+	return nil
+}
+
+// UseLogin configures SASL from a login module and Java system properties, without a JAAS file.
+func (s *Security) UseLogin(module jaas.Module, properties map[string]string) error {
+	client, err := zkauth.NewClient([]jaas.Module{module}, properties)
+	if err != nil {
+		return err
+	}
+	s.setSASL(func() *zkauth.Client { return client }, properties)
+	return nil
+}
+
+func (s *Security) setSASL(current func() *zkauth.Client, p map[string]string) {
 	s.SASL = func(ctx context.Context, host string, remote net.Addr) zkauth.Exchange {
 		principal := func() kerberos.Name { return serverPrincipal(ctx, p, host, remote) }
-		return client.Current().Start(zkauth.ClientService(), principal)
+		return current().Start(zkauth.ClientService(), principal)
 	}
-	return nil
 }
 
 func serverPrincipal(ctx context.Context, p map[string]string, host string, remote net.Addr) kerberos.Name {

@@ -43,6 +43,8 @@ type Config struct {
 	OnRefused func(servers []string)
 	// OnWaiting, if set, is called every second while the session has no connection for another reason.
 	OnWaiting func(cause error)
+	// Supervisor, if set, replaces the default timeouts and pauses of the attempts to connect.
+	Supervisor Supervisor
 }
 
 // ParseConnectString parses host[:port][,host[:port]...][/chroot]. The default port is 2181.
@@ -242,12 +244,15 @@ func (s *Session) run() {
 		if refusals == len(servers) && s.cfg.OnRefused != nil {
 			s.cfg.OnRefused(s.cfg.Servers)
 		}
-		if !s.onDisconnect(fmt.Errorf("%s: %w", servers[i], err), slices.Contains(untried, true)) {
-			return
-		}
+		err = fmt.Errorf("%s: %w", servers[i], err)
 		backoff := 100 * time.Millisecond
-		if i == len(servers)-1 {
+		if s.cfg.Supervisor != nil {
+			backoff = s.cfg.Supervisor.Disconnected(err)
+		} else if i == len(servers)-1 {
 			backoff += rand.N(900 * time.Millisecond)
+		}
+		if !s.onDisconnect(err, slices.Contains(untried, true)) {
+			return
 		}
 		if !clock.Sleep(s.ctx.Done(), backoff) {
 			s.onDisconnect(s.ctx.Err(), false)

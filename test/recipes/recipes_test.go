@@ -3,11 +3,8 @@
 package recipes_test
 
 import (
-	"bufio"
 	"context"
 	"errors"
-	"fmt"
-	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -19,22 +16,28 @@ import (
 )
 
 // TestRecipes runs package recipes_test on an ensemble of each kind: its own tests, which expire sessions and cut
-// clients off, then sharing locks with Curator, then with the servers partitioned.
+// clients off, then sharing each recipe with Curator, then with the servers partitioned.
 func TestRecipes(t *testing.T) {
 	for _, k := range []string{launch.Kalda, launch.Apache} {
 		t.Run(k, func(t *testing.T) {
 			e := zookeeper.NewEnsemble(t, k, k, k)
 			// syncLimit outlasts the sessions below, so a follower that is cut off answers reads after they expire.
-			links := zookeeper.NewNetwork(t, e, "tickTime=500", "initLimit=20", "syncLimit=16")
+			links := zookeeper.NewNetwork(t, e, "tickTime=500", "initLimit=20", "syncLimit=16", saslProvider)
+			for _, server := range e {
+				server.Flags = loginFlags(t, digestLogins)
+			}
 			e.Serve()
 			if err := e[0].Env.Run("", nil, "go", "test", "-count=1", "../../recipes", "-servers", strings.Join(e.Addresses(), ",")); err != nil {
 				t.Error(err)
 			}
-			checkSharedLocksWithCurator(t, e)
+			runCounter(t, e[0].Env, []string{"ZK_PASSWORD=secret"}, "-servers", e[0].Address(), "-user", "app")
+			checkSharingWithCurator(t, e)
 			checkHolderInMinority(t, e, links, e.Without(e.Serve())[0])
 			checkHolderInMinority(t, e, links, e.Serve())
 		})
+		t.Run(k+"-kerberos", func(t *testing.T) { checkKerberos(t, k) })
 	}
+	t.Run("init", checkEnsembleOfInit)
 }
 
 func connectRecipes(t *testing.T, e zookeeper.Ensemble, timeout time.Duration) (context.Context, *recipes.Client) {
@@ -62,49 +65,4 @@ func checkHolderInMinority(t *testing.T, e zookeeper.Ensemble, links *zookeeper.
 	}
 	links.Heal()
 	suite.Must(t, second.Release(ctx))
-}
-
-func checkSharedLocksWithCurator(t *testing.T, e zookeeper.Ensemble) {
-	libs := e.Jars("curator")
-	ctx, ours := connectRecipes(t, e, time.Minute)
-	cmd := exec.CommandContext(ctx, "java", "-XX:TieredStopAtLevel=1", "-cp", libs+"/*", "../clients/java/CuratorLock.java",
-		strings.Join(e.Addresses(), ","))
-	in, inErr := cmd.StdinPipe()
-	out, outErr := cmd.StdoutPipe()
-	suite.Must(t, inErr, outErr, cmd.Start())
-	defer func() { suite.Must(t, in.Close(), cmd.Wait()) }()
-	answers := bufio.NewScanner(out)
-	curator := func(command, want string) {
-		t.Helper()
-		fmt.Fprintln(in, command)
-		for answers.Scan() && !strings.HasPrefix(answers.Text(), "= ") {
-		}
-		if answers.Text() != "= "+want {
-			t.Fatalf("Curator answers %q with %q, want %q", command, answers.Text(), want)
-		}
-	}
-	for _, c := range []struct {
-		theirs, path string
-		lock         func(context.Context, string) (*recipes.Lease, error)
-	}{{"mutex", "/mutex", ours.Lock}, {"write", "/rw", ours.ReadLock}, {"read", "/rw", ours.WriteLock}, {"write", "/rw", ours.WriteLock}} {
-		lease, err := c.lock(ctx, c.path)
-		suite.Must(t, err)
-		curator("try "+c.theirs, "taken")
-		suite.Must(t, lease.Release(ctx))
-		curator("acquire "+c.theirs, "ok")
-		brief, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
-		if _, err := c.lock(brief, c.path); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("locking while Curator holds its %s lock: %v", c.theirs, err)
-		}
-		cancel()
-		curator("release "+c.theirs, "ok")
-	}
-	_, readErr := ours.ReadLock(ctx, "/rw")
-	leadership, err := ours.Campaign(ctx, "/latch", recipes.Candidate{Data: []byte("kalda")})
-	suite.Must(t, readErr, err)
-	curator("campaign", "ok")
-	curator("acquire read", "ok")
-	curator("leader", "kalda")
-	suite.Must(t, leadership.Release(ctx))
-	curator("await", "ok")
 }

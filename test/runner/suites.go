@@ -70,8 +70,8 @@ var suites = []spec{
 	tests("zk-java", "test/clients", "ZooKeeperJava", java, "Apache ZooKeeper's Java client and shell"),
 	tests("curator", "test/clients", "CuratorRecipes", java, "Curator's recipes"),
 	tests("curator-tests", "test/curator", "Curator", java, "the tests that Curator publishes, on Kalda's servers"),
-	tests("recipes", "test/recipes", "Recipes", java, "package recipes on both kinds of ensemble, and sharing locks with Curator").
-		ifShort("Recipes$/^apache"),
+	tests("recipes", "test/recipes", "Recipes", java, "package recipes on both kinds of ensemble, and sharing znodes with Curator").
+		ifShort("Recipes$/^(apache|init)"),
 
 	tests("disk-from-kalda", "test/storage", "KafkaFromKalda", java, "a log directory of Kalda's passes to Apache Kafka and back"),
 	tests("disk-from-apache", "test/storage", "KafkaFromApache", java, "a log directory of Apache Kafka's passes to Kalda and back"),

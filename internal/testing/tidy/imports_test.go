@@ -103,13 +103,19 @@ var importRules = []rule{
 	{dir: "internal/testing/sim", noStd: []string{"net"}, libs: anyLib},
 	{dir: "embed", libs: []string{kmsg}},
 	{dir: "raft", libs: []string{kmsg, kbin}},
-	{dir: "recipes", ours: []string{"internal/clock"}, libs: []string{"github.com/go-zookeeper/zk"}},
+	{dir: "recipes", libs: []string{"github.com/go-zookeeper/zk"}, ours: []string{
+		"internal/clock", "internal/format/jute", "internal/security", "internal/transport", "internal/zkclient",
+	}},
 	{dir: "cmd", ours: []string{"internal/tool"}},
 }
 
 // forbiddenDependencies are what a package must not import, not even through other packages.
 var forbiddenDependencies = map[string][]string{
 	"raft": {"internal/core/acl", "internal/core/meta", "internal/security/certs", "internal/config", "internal/kafka"},
+	"recipes": {
+		"internal/core", "internal/config", "internal/disk", "internal/kafka", "internal/node", "internal/obs",
+		"internal/peer", "internal/quorum", "internal/zookeeper",
+	},
 }
 
 func within(pkg, dir string) bool {

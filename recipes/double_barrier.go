@@ -1,0 +1,79 @@
+package recipes
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/go-zookeeper/zk"
+
+	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/zkclient"
+)
+
+const (
+	// readyName is the persistent znode that exists from when all parties have entered until all have left.
+	readyName = "ready"
+	// partyPrefix sorts after the UUIDs of Curator's parties, which do not wait for the lowest name to leave.
+	partyPrefix = "party-"
+)
+
+// DoubleBarrier waits until the given number of callers, from 1 to 1,000, have entered at path. It then calls
+// work, waits until all have finished theirs, and returns the error of work. A caller whose context or
+// session ends stops counting, and its error matches [ErrOutcomeUnknown].
+//
+// It shares a path with Curator's DistributedDoubleBarrier. As there, a barrier stays open if all its parties
+// die inside, so give each job a path of its own. Among Go programs, prefer two calls of [Client.Barrier].
+func (c *Client) DoubleBarrier(ctx context.Context, path string, parties int, work func() error) error {
+	var workErr error
+	err := c.run(ctx, operation{name: "double barrier", path: path}, func(s *session) error {
+		if err := checkParties(parties); err != nil {
+			return err
+		}
+		t, err := s.newUnorderedTicket(ctx, path, partyPrefix)
+		if err != nil {
+			return markUnknown(err)
+		}
+		defer t.discard()
+		if err := s.awaitAllEntered(ctx, path, parties); err != nil {
+			return markUnknown(err)
+		}
+		if work != nil {
+			workErr = work()
+		}
+		t.discard()
+		return markUnknown(s.awaitAllLeft(ctx, path))
+	})
+	return errors.Join(workErr, err)
+}
+
+func (s *session) awaitAllEntered(ctx context.Context, dir string, parties int) error {
+	ready := dir + "/" + readyName
+	names, err := s.children(ctx, dir)
+	if err != nil {
+		return err
+	}
+	if len(names) >= parties {
+		_, err := s.request(ctx, s.client.createOp(ready, nil, jute.FlagPersistent))
+		return ignore(err, zk.ErrNodeExists)
+	}
+	return s.watchUntil(ctx, func(w *watcher) (bool, error) {
+		err := w.watchCreation(ctx, ready)
+		return err == nil, ignore(err, zk.ErrNoNode)
+	})
+}
+
+func (s *session) awaitAllLeft(ctx context.Context, dir string) error {
+	defer s.client.used.add(usedDir{path: dir})
+	return s.watchUntil(ctx, func(w *watcher) (bool, error) {
+		names, err := w.children(ctx, dir)
+		switch {
+		case err != nil || !slices.Contains(names, readyName):
+			return true, err // The other names may be of parties that are entering again.
+		case len(names) > 1:
+			return false, nil
+		}
+		_, err = s.request(ctx, zkclient.DeleteOp(dir+"/"+readyName, AnyVersion))
+		return true, ignore(err, zk.ErrNoNode)
+	})
+}
