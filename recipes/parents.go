@@ -48,10 +48,15 @@ func (c *Client) createOp(znode string, data []byte, flags int32) zkclient.Op {
 
 // createChroot creates the chroot if it is missing. The recipes never remove it.
 func (s *session) createChroot() error {
-	if err := s.conn.EnsurePath(context.Background(), "/", s.client.acl); err != nil {
-		return fmt.Errorf("cannot create the chroot %q: %w", s.client.settings.Chroot, publicError(err))
+	for {
+		err := publicError(s.conn.EnsurePath(context.Background(), "/", s.client.acl))
+		if err == nil {
+			return nil
+		}
+		if !errors.Is(err, zk.ErrNoNode) { // Otherwise an empty ancestor has just been removed.
+			return fmt.Errorf("cannot create the chroot %q: %w", s.client.settings.Chroot, err)
+		}
 	}
-	return nil
 }
 
 // create creates a znode and its missing parents.

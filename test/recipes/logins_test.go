@@ -82,6 +82,6 @@ func checkEnsembleOfInit(t *testing.T) {
 	suite.Must(t, os.MkdirAll(data, 0o700), os.Link(dir+"/localhost/myid", data+"/myid"))
 	server := env.NewProcess("server")
 	suite.Must(t, server.Spawn(nil, env.Kalda, "zookeeper", dir+"/localhost/zoo.cfg"))
-	runCounter(t, env, nil, "-servers", fmt.Sprint("localhost:", port, "/shop"), "-ca", dir+"/ca.crt", "-cert", dir+"/clients/shop.pem")
+	runCounter(t, env.Env, nil, "-servers", fmt.Sprint("localhost:", port, "/shop"), "-ca", dir+"/ca.crt", "-cert", dir+"/clients/shop.pem")
 	suite.Must(t, server.Stop(syscall.SIGTERM))
 }
