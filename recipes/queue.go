@@ -34,8 +34,8 @@ func (c *Client) Put(ctx context.Context, path string, data []byte) error {
 }
 
 // Offer is [Client.Put] for a queue that is shared with a SimpleDistributedQueue of Curator at path/items.
-// Its consumers take only the items of Offer, whereas [Client.Take] takes all. They also ignore claims: if one
-// takes an item that is claimed, both process it, and [Item.Ack] returns [zk.ErrNoNode].
+// Its consumers take only the items of Offer, whereas [Client.Take] takes all. They also ignore claims: if
+// one takes an item that is claimed, both process it, and [Item.Ack] returns [zk.ErrNoNode].
 func (c *Client) Offer(ctx context.Context, path string, data []byte) error {
 	return c.put(ctx, path, offerPrefix, data)
 }

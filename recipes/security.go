@@ -17,8 +17,13 @@ import (
 // [Connect] fails with [zk.ErrAuthFailed] if a server rejects the login. If that happens later, as while a
 // password is being changed, the client loses its session and keeps trying to open another.
 type SASL interface {
-	// asJava returns the login module and the system properties that a Java client would use.
-	asJava() (jaas.Module, map[string]string)
+	login() login
+}
+
+// login holds the settings that a Java client would use.
+type login struct {
+	module           jaas.Module
+	systemProperties map[string]string
 }
 
 // DigestMD5 logs in as a user of the servers' DigestLoginModule.
@@ -26,9 +31,9 @@ type DigestMD5 struct {
 	User, Password string
 }
 
-func (d DigestMD5) asJava() (jaas.Module, map[string]string) {
+func (d DigestMD5) login() login {
 	options := map[string]string{"username": d.User, "password": d.Password}
-	return jaas.Module{Class: zkauth.DigestLoginModule, Options: options}, nil
+	return login{jaas.Module{Class: zkauth.DigestLoginModule, Options: options}, nil}
 }
 
 // Kerberos logs in with GSSAPI. The zero value uses the tickets from kinit.
@@ -47,7 +52,7 @@ type Kerberos struct {
 	Service string
 }
 
-func (k Kerberos) asJava() (jaas.Module, map[string]string) {
+func (k Kerberos) login() login {
 	options := map[string]string{
 		"principal":      k.Principal,
 		"useKeyTab":      strconv.FormatBool(k.Keytab != ""),
@@ -62,7 +67,7 @@ func (k Kerberos) asJava() (jaas.Module, map[string]string) {
 		properties["zookeeper.sasl.client.username"] = service.Primary
 		properties["zookeeper.server.realm"] = service.Realm
 	}
-	return jaas.Module{Class: kerberos.LoginModule, Options: options}, properties
+	return login{jaas.Module{Class: kerberos.LoginModule, Options: options}, properties}
 }
 
 func (cfg *Config) security() (security zkclient.Security, err error) {
@@ -75,7 +80,8 @@ func (cfg *Config) security() (security zkclient.Security, err error) {
 		}
 	}
 	if cfg.SASL != nil {
-		if err := security.UseLogin(cfg.SASL.asJava()); err != nil {
+		l := cfg.SASL.login()
+		if err := security.UseLogin(l.module, l.systemProperties); err != nil {
 			return security, fmt.Errorf("Config.SASL: %w", err)
 		}
 	}

@@ -3,7 +3,6 @@ package recipes
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,6 +16,9 @@ import (
 
 // closeTimeout is how long a closed client waits for the server to confirm the end of its session.
 const closeTimeout = time.Second
+
+// roundPause separates two rounds of attempts at all servers.
+const roundPause = time.Second
 
 // session is exactly one ZooKeeper session, so its requests can rely on its ephemeral znodes. It is the
 // zkclient.Supervisor of its connections.
@@ -103,10 +105,14 @@ func (s *session) Disconnected(cause error) time.Duration {
 	}
 	allFailed := s.attempts > 0 && s.attempts%len(s.client.settings.Servers) == 0
 	s.attempts++
-	if !allFailed {
+	switch {
+	case !allFailed:
 		return retryPause
+	case s.anyLease() != "":
+		return min(s.heartbeats(1), roundPause)
+	default:
+		return roundPause
 	}
-	return retryPause + rand.N(min(s.heartbeats(1), time.Second))
 }
 
 func (s *session) reconnect() {

@@ -204,6 +204,7 @@ func (s *session) deleteIfUnchanged(znode string, stat *jute.Stat) error {
 	if stat.NumChildren > 0 {
 		return errKept
 	}
-	_, err := s.send(zkclient.MultiOp(zkclient.CheckOp(znode, stat.Version), zkclient.DeleteOp(znode, stat.Version)))
+	check := zkclient.CheckOp(znode, stat.Version)
+	_, err := s.send(zkclient.MultiOp(check, zkclient.DeleteOp(znode, stat.Version)))
 	return ignore(err, zk.ErrNoNode)
 }

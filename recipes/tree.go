@@ -56,8 +56,8 @@ func newTree(w *watcher, root string) *tree {
 	return &tree{watcher: w, root: root, znodes: map[string]Znode{}, children: map[string][]string{}}
 }
 
-// update reads the changed znodes again. A notification precedes every reply that shows its change. So if none
-// arrives during a round, the copy equals the tree at the time of the last reply.
+// update reads the changed znodes again. A notification precedes every reply that shows its change. So if
+// none arrives during a round, the copy equals the tree at the time of the last reply.
 func (t *tree) update(ctx context.Context, changed []string) error {
 	for round := 1; len(changed) > 0; round++ {
 		if err := t.readWithNewDescendants(ctx, changed); err != nil || round == treeRounds {

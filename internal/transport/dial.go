@@ -37,8 +37,8 @@ func reportResolved(ctx context.Context, addresses int) {
 type spreadKey struct{}
 
 // SpreadDials makes a Dial with a deadline start the addresses of its name evenly over the first half of its
-// time. It then tries them all, however short the time. If the time is long, a near address that was abandoned
-// does not overtake a distant one.
+// time. It then tries them all, however short the time. If the time is long, a near address that was
+// abandoned does not overtake a distant one.
 func SpreadDials(ctx context.Context) context.Context {
 	return context.WithValue(ctx, spreadKey{}, true)
 }
