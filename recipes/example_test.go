@@ -247,3 +247,24 @@ func ExampleClient_Offer() {
 	fmt.Println(names)
 	// Output: [qn-0000000000]
 }
+
+// examples/counter also shows Kerberos and client certificates.
+func ExampleDigestMD5() {
+	ctx := context.Background()
+	zoo, err := embed.StartZooKeeper(ctx, embed.TLS(), embed.User("shop", "secret"))
+	check(err)
+	defer zoo.Close()
+	settings, err := zoo.ClientSettings("shop")
+	check(err)
+
+	client, err := recipes.Connect(ctx, recipes.Config{
+		Servers: zoo.Addrs(),
+		TLS:     settings.TLS,
+		SASL:    recipes.DigestMD5{User: "shop", Password: "secret"},
+		ACL:     zk.AuthACL(zk.PermAll), // Only this user may use the new znodes.
+	})
+	check(err)
+	defer client.Close()
+	fmt.Println(client.Add(ctx, "/logins", 1))
+	// Output: 1 <nil>
+}
