@@ -113,6 +113,7 @@ func (n *Node) describeCluster(callsBrokers bool) *health.Cluster {
 		}
 		if c.Address == "" || b.ID == meta.NodeID(n.cfg.NodeID) {
 			c.Address = endpointAddr(registered.Endpoints[0])
+			c.NeedsProfile = registered.Endpoints[0].Protocol != 0 // 0 is PLAINTEXT.
 		}
 	}
 	return c

@@ -9,7 +9,7 @@ groups:
   - name: kalda-nodes
     rules:
       - alert: KaldaNodeDown
-        expr: up == 0 and on (job, instance) present_over_time(kalda_ready[1d])
+        expr: up{software="kalda"} == 0 or (up == 0 and on (job, instance) present_over_time(kalda_ready[1d]))
         for: 1m
         labels: {severity: critical}
         annotations:

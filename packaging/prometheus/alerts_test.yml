@@ -2,6 +2,22 @@
 rule_files: [alerts.yml]
 evaluation_interval: 1m
 tests:
+  # A target that has never been scraped counts only if its label says that it is Kalda's.
+  - interval: 1m
+    input_series:
+      - series: up{job="k",instance="n1",software="kalda"}
+        values: 0x5
+      - series: up{job="other",instance="n2"}
+        values: 0x5
+    alert_rule_test:
+      - alertname: KaldaNodeDown
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: n1, job: k, software: kalda}
+            exp_annotations:
+              summary: "n1 cannot be scraped."
+              runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#broker-down
+
   - interval: 1m
     input_series:
       - series: up{job="k",instance="n1"}

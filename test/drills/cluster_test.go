@@ -4,13 +4,12 @@ package drills
 
 import (
 	"context"
-	"crypto/x509"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
+	"net/url"
 	"os"
-	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -19,7 +18,7 @@ import (
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/health"
-	"github.com/kalda/kalda/internal/security/certs/certtest"
+	"github.com/kalda/kalda/internal/kafka/authn"
 	"github.com/kalda/kalda/test/launch"
 	"github.com/kalda/kalda/test/suite"
 )
@@ -27,14 +26,32 @@ import (
 const (
 	topic, group = "orders", "billing"
 	diskMiB      = 96
-
-	broker, controller, combined = "broker", "controller", "broker,controller"
 )
 
-// drill is one cluster with one fault. It is observed through its first node, which no drill stops.
+// access is how the administrator reaches one node.
+type access struct {
+	address   string
+	flags     []string // name the node and the login to a tool
+	console   url.URL
+	profile   string // empty without security, like the following
+	security  *authn.Client
+	transport http.RoundTripper
+}
+
+func plainAccess(flag, address, httpAddress string) access {
+	console := url.URL{Scheme: "http", Host: httpAddress}
+	return access{address: address, flags: []string{flag, address}, console: console}
+}
+
+func (a access) get(path string) (*http.Response, error) {
+	client := &http.Client{Transport: a.transport, Timeout: waitLimit}
+	return client.Get(a.console.String() + path)
+}
+
+// drill is one cluster with one fault. It is observed through one node, which no drill stops.
 type drill struct {
 	*suite.Env
-	addressFlag, address, httpAddress string
+	access
 
 	finding health.Name // whose runbook is being followed
 	result  string
@@ -58,78 +75,23 @@ func (d *drill) mountDisk(path string) string {
 	return path
 }
 
-func (d *drill) newKafka(id int) (k *launch.Kafka, settings string) {
-	k = d.NewKafka(fmt.Sprint("node", id), launch.Kalda, id)
-	d.mountDisk(k.Data)
-	if id == 1 {
-		d.addressFlag, d.address, d.httpAddress = "--bootstrap-server", k.Address(), k.HTTPAddress()
-	}
-	return k, "kalda.http.listener=" + k.HTTPAddress() + `
-offsets.topic.num.partitions=2
-transaction.state.log.num.partitions=2
-group.initial.rebalance.delay.ms=0
-log.retention.check.interval.ms=1000
-log.initial.task.delay.ms=0
-log.segment.delete.delay.ms=0
-`
-}
-
-// configureKRaft configures nodes 1 to n with these roles.
-func (d *drill) configureKRaft(settings string, roles ...string) (nodes []*launch.Kafka) {
-	var voters []*launch.Kafka
-	for i, role := range roles {
-		k, text := d.newKafka(i + 1)
-		text += "process.roles=" + role + "\nmetadata.log.dir=" + d.mountDisk(filepath.Join(k.Dir, "metadata")) + "\n"
-		switch role {
-		case broker:
-			text += "listeners=PLAINTEXT://" + k.Address() + "\n"
-		case controller:
-			text += "listeners=CONTROLLER://" + k.ControllerAddress() + "\n"
+func (d *drill) awaitReady(k *launch.Kafka, a access) {
+	d.must(launch.Poll(d.Ctx, waitLimit, pollInterval/4, func() error {
+		resp, err := a.get("/health/ready")
+		if err != nil {
+			return err
 		}
-		d.must(k.ConfigureKRaft(text + settings))
-		nodes = append(nodes, k)
-		if role != broker {
-			voters = append(voters, k)
+		defer resp.Body.Close()
+		if resp.StatusCode != http.StatusOK {
+			return fmt.Errorf("node %d is not ready", k.ID)
 		}
-	}
-	for _, k := range nodes {
-		d.must(k.AppendConfig(launch.StaticQuorum(voters...)))
-	}
-	return nodes
-}
-
-func (d *drill) start(nodes ...*launch.Kafka) {
-	for _, k := range nodes {
-		d.must(k.Format(), k.Launch())
-	}
-	d.awaitReady(nodes)
-}
-
-func (d *drill) awaitReady(nodes []*launch.Kafka) {
-	for _, k := range nodes {
-		d.must(launch.Poll(d.Ctx, waitLimit, pollInterval/4, func() error {
-			resp, err := http.Get("http://" + k.HTTPAddress() + "/health/ready")
-			if err != nil {
-				return err
-			}
-			defer resp.Body.Close()
-			if resp.StatusCode != http.StatusOK {
-				return fmt.Errorf("node %d is not ready", k.ID)
-			}
-			return nil
-		}, k.Process))
-	}
-}
-
-func (d *drill) startKRaft(settings string, roles ...string) []*launch.Kafka {
-	nodes := d.configureKRaft(settings, roles...)
-	d.start(nodes...)
-	return nodes
+		return nil
+	}, k.Process))
 }
 
 func (d *drill) tool(name string, args ...string) {
 	d.T.Helper()
-	d.must(d.Run(d.Work, nil, append([]string{d.Kalda, name, "--bootstrap-server", d.address}, args...)...))
+	d.must(d.Run(d.Work, nil, slices.Concat([]string{d.Kalda, name}, d.flags, args)...))
 }
 
 // createTopic takes an assignment such as "1:2,2:1".
@@ -142,6 +104,7 @@ func (d *drill) createTopic(assignment string, configs ...string) {
 }
 
 func (d *drill) client(options ...kgo.Opt) *kgo.Client {
+	options = append(d.security.Options(waitLimit), options...)
 	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(d.address), kgo.DefaultProduceTopic(topic),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.DisableClientMetrics())...)
 	d.must(err)
@@ -191,13 +154,4 @@ func (d *drill) tamper(server *launch.Process, calls, fault string, options ...s
 	}))
 	p.ExitExpected = true
 	return p
-}
-
-// replaceCertificate lets a key store's certificate come close to its expiry, and follows the runbook.
-func (d *drill) replaceCertificate(ca *certtest.CA, keyStore, pattern string) {
-	expiring := ca.IssueWith(func(c *x509.Certificate) {
-		c.IPAddresses, c.NotAfter = []net.IP{net.IPv4(127, 0, 0, 1)}, time.Now().Add(60*time.Hour)
-	})
-	d.inject(func() { d.must(os.Rename(expiring.Path, keyStore)) }, health.CertificateExpiring, pattern+" expires within 3 days")
-	d.runBlock("cp", "KEY_STORE="+keyStore, "NEW_KEY_STORE="+ca.Issue("renewed", "127.0.0.1").Path)
 }

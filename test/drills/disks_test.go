@@ -21,11 +21,12 @@ import (
 const (
 	syncCalls     = "fsync,fdatasync,pwritev2" // The last writes and syncs at once.
 	smallSegments = "segment.bytes=2097152"
+	oneCopy       = "min.insync.replicas=1"
 )
 
 func fullDisk(d *drill) {
-	victim := d.startKRaft("", combined, broker)[1]
-	d.createTopic("2", smallSegments)
+	victim := d.startCluster(3)[1]
+	d.createTopic("2", oneCopy, smallSegments)
 	client, value := d.client(), make([]byte, 512<<10)
 	d.inject(func() {
 		for range 2 * diskMiB { // The last of these wait until there is space again.
@@ -38,7 +39,7 @@ func fullDisk(d *drill) {
 }
 
 func lowDiskSpace(d *drill) {
-	d.startKRaft("", combined)
+	d.startCluster(1)
 	d.createTopic("1", smallSegments)
 	d.inject(func() { d.produceMiB(diskMiB * 2 / 3) }, health.DiskSpaceLow, "on broker 1")
 	d.followLink(health.DiskFull)
@@ -53,8 +54,8 @@ func (d *drill) slowDown(server *launch.Process, calls, delay, pattern string, o
 }
 
 func slowDisk(d *drill) {
-	victim := d.startKRaft("", combined, broker)[1]
-	d.createTopic("2:1")
+	victim := d.startCluster(3)[1]
+	d.createTopic("2:1:3")
 	d.keepProducing()
 	d.slowDown(victim.Process, syncCalls, "400ms", "broker 2 is slow")
 }
@@ -66,19 +67,20 @@ func (d *drill) firstSegment(k *launch.Kafka) string {
 }
 
 func stalledDisk(d *drill) {
-	victim := d.startKRaft("", combined, broker)[1]
-	d.createTopic("2:1")
+	victim := d.startCluster(3)[1]
+	d.createTopic("2:1:3")
 	d.produceMiB(1)
 	d.keepProducing()
 	d.slowDown(victim.Process, "pwrite64", "600s", "broker 2 is stalled", "-P", d.firstSegment(victim))
 }
 
 func failedDisk(d *drill) {
-	nodes := d.configureKRaft("", combined, broker)
+	nodes := d.initFolder("cluster", 3, "")
+	d.access = d.logIn(nodes[0])
 	victim := nodes[1]
 	d.must(victim.AppendConfig("log.dirs=" + victim.Data + "," + d.mountDisk(victim.Data+"2")))
 	d.start(nodes...)
-	d.createTopic("2:1")
+	d.createTopic("2:1:3")
 	d.produceMiB(1)
 	d.keepProducing()
 	segments, err := filepath.Glob(victim.Data + "*/orders-0/*.log")
@@ -91,8 +93,8 @@ func failedDisk(d *drill) {
 }
 
 func damage(d *drill) {
-	victim := d.startKRaft("offsets.topic.replication.factor=2", combined, broker)[1]
-	d.createTopic("2")
+	victim := d.startCluster(3)[1]
+	d.createTopic("2", oneCopy)
 	producer := d.client()
 	for _, word := range []string{"first", "second", "third"} {
 		d.produce(producer, []byte(word))
@@ -113,11 +115,11 @@ func damage(d *drill) {
 
 func storeOutage(d *drill) {
 	store := d.mountDisk(filepath.Join(d.Work, "store"))
-	d.startKRaft("kalda.remote.storage.url=file://"+store+`
+	d.startCluster(1, "kalda.remote.storage.url=file://"+store+`
 remote.log.storage.system.enable=true
 remote.log.manager.task.interval.ms=2000
 rlmm.config.remote.log.metadata.topic.replication.factor=1
-rlmm.config.remote.log.metadata.topic.num.partitions=1`, combined)
+rlmm.config.remote.log.metadata.topic.num.partitions=1`)
 	d.createTopic("1", smallSegments, "remote.storage.enable=true")
 	d.inject(func() {
 		d.must(syscall.Mount("", store, "", syscall.MS_REMOUNT|syscall.MS_RDONLY, ""))

@@ -37,7 +37,7 @@ var drills = []struct {
 	{"paused-broker-before-fencing", false, pausedBrokerBeforeFencing},
 	{"dead-broker", true, deadBroker},
 	{"dead-controller", false, deadController},
-	{"dead-only-controller", true, deadOnlyController},
+	{"dead-controllers", true, deadControllers},
 	{"dead-majority", false, deadMajority},
 	{"wrong-address", true, wrongAddress},
 	{"leftover-throttle", false, leftoverThrottle},
@@ -66,7 +66,7 @@ var drills = []struct {
 	{"zk-expiring-certificate", false, zkExpiringCertificate},
 }
 
-// TestMain enters a mount namespace, so that even a killed run leaves no mount behind.
+// TestMain enters namespaces, so that the usual ports are free, and even a killed run leaves no mount behind.
 func TestMain(m *testing.M) {
 	const marker = "KALDA_DRILLS_UNSHARED"
 	if os.Getenv(marker) != "" {
@@ -74,7 +74,8 @@ func TestMain(m *testing.M) {
 	}
 	unshare, err := exec.LookPath("unshare")
 	if err == nil {
-		err = syscall.Exec(unshare, append([]string{unshare, "--mount"}, os.Args...), append(os.Environ(), marker+"=1"))
+		wrapper := []string{unshare, "--mount", "--net", "sh", "-c", `ip link set lo up && exec "$0" "$@"`}
+		err = syscall.Exec(unshare, append(wrapper, os.Args...), append(os.Environ(), marker+"=1"))
 	}
 	fmt.Fprintln(os.Stderr, err)
 	os.Exit(1)

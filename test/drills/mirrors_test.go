@@ -3,6 +3,7 @@
 package drills
 
 import (
+	"slices"
 	"syscall"
 
 	"github.com/kalda/kalda/internal/core/health"
@@ -11,23 +12,22 @@ import (
 
 // startMirror makes the drill's topic a mirror of another cluster's.
 func (d *drill) startMirror() (source *launch.Kafka, tool *launch.Process) {
-	d.startKRaft("", combined)
-	source, settings := d.newKafka(2)
-	source.ClusterID = "c291cmNlLWNsdXN0ZXItMQ"
-	d.must(source.ConfigureKRaft(settings), source.AppendConfig(launch.StaticQuorum(source)))
+	d.startCluster(1)
+	source = d.initFolder("source", 1, "auto.create.topics.enable=true")[0]
 	d.start(source)
-	d.must(d.Run(d.Work, nil, d.Kalda, "produce", topic, "order", "--bootstrap-server", source.Address()))
-	d.tool("mirror", "--source", source.Address(), "--topics", topic, "--once")
+	login := d.logIn(source).profile
+	d.must(d.Run(d.Work, nil, d.Kalda, "produce", topic, "order", "--command-config", login))
+	args := []string{"--source", source.Address(), "--source-config", login, "--topics", topic}
+	d.tool("mirror", append(args, "--once")...)
 	tool = d.NewProcess("mirror")
-	d.must(tool.Spawn(nil, d.Kalda, "mirror",
-		"--source", source.Address(), "--bootstrap-server", d.address, "--topics", topic))
+	d.must(tool.Spawn(nil, slices.Concat([]string{d.Kalda, "mirror"}, d.flags, args)...))
 	return source, tool
 }
 
 func deadMirror(d *drill) {
 	source, tool := d.startMirror()
 	d.inject(func() { d.must(tool.Kill()) }, health.MirrorNotRunning, topic)
-	d.runBlock("promote", "SOURCE="+source.Address(), "TOPICS="+topic)
+	d.runBlock("promote", "SOURCE="+source.Address(), "SOURCE_CONFIG="+d.logIn(source).profile, "TOPICS="+topic)
 	d.produce(d.client(), []byte("order"))
 }
 

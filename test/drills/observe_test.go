@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"regexp"
 	"slices"
 	"strings"
@@ -41,7 +40,7 @@ func (d *drill) views() []view {
 }
 
 func (d *drill) readDoctor() (names []health.Name, text string, err error) {
-	text, exitErr := d.Output(d.Work, nil, d.Kalda, "doctor", "--json", d.addressFlag, d.address)
+	text, exitErr := d.Output(d.Work, nil, append([]string{d.Kalda, "doctor", "--json"}, d.flags...)...)
 	var report struct {
 		Errors, Warnings int
 		Findings         []struct {
@@ -65,7 +64,7 @@ func (d *drill) readDoctor() (names []health.Name, text string, err error) {
 
 func (d *drill) pageReader(path, section, finding string) func() ([]health.Name, string, error) {
 	return func() (names []health.Name, text string, err error) {
-		resp, err := (&http.Client{Timeout: waitLimit}).Get("http://" + d.httpAddress + path)
+		resp, err := d.get(path)
 		if err != nil {
 			return nil, "", err
 		}
@@ -146,6 +145,8 @@ func (d *drill) inject(fault func(), want health.Name, pattern string, earlier .
 				d.T.Errorf("the %s needed %v", v.name, took)
 			case v.name != "metric" && !regexp.MustCompile("(?is)"+pattern).MatchString(text):
 				d.T.Errorf("the %s does not say %q:\n%s", v.name, pattern, text)
+			default:
+				errs[i] = d.runSuggestions(text)
 			}
 		})
 	}

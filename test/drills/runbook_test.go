@@ -4,6 +4,7 @@ package drills
 
 import (
 	"fmt"
+	"html"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -47,9 +48,29 @@ func (d *drill) runBlock(words string, variables ...string) string {
 		d.T.Fatalf("the runbook of %s has no block with %q", d.finding, words)
 	}
 	variables = append(variables, "KALDA="+d.Kalda, "BOOTSTRAP="+d.address, "TOPIC="+topic, "PARTITION=0", "GROUP="+group)
+	variables = append(variables, "KALDA_PROFILE="+d.profile)
 	out, err := d.Output(d.Work, variables, "bash", "-c", prelude+blocks[i][1])
 	d.must(err)
 	return out
+}
+
+// suggestion matches a finding's command that describes or lists something. The runbooks have the remedies.
+var suggestion = regexp.MustCompile("[`>](kalda [^`<]*(?:describe|list|status|find-hanging)[^`<]*)[`<]")
+
+// runSuggestions runs the commands in the text of the doctor or the console.
+func (d *drill) runSuggestions(text string) error {
+	for _, match := range suggestion.FindAllStringSubmatch(text, -1) {
+		command := html.UnescapeString(match[1])
+		variables := []string{"KALDA=" + d.Kalda, "KALDA_PROFILE=" + d.profile}
+		out, err := d.Output(d.Work, variables, "bash", "-c", prelude+command)
+		// The status of a faulty mirror has the exit code 1.
+		showsMirror := strings.HasPrefix(command, "kalda mirror status") && strings.Contains(out, topic)
+		if err != nil && !showsMirror {
+			return err
+		}
+		d.T.Log("ran", command)
+	}
+	return nil
 }
 
 // unit is a server that the suite supervises in place of systemd.

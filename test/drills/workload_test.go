@@ -19,7 +19,7 @@ import (
 // healthyUnderLoad outlasts the time after which a transaction or a move counts as stuck.
 func healthyUnderLoad(d *drill) {
 	const duration = 50 * time.Second
-	d.startKRaft("", combined, combined, combined)
+	d.startCluster(3)
 	d.createTopic("1:2:3,2:3:1,3:1:2", "min.insync.replicas=2", smallSegments, "retention.bytes=4000000")
 	producer := d.client(kgo.TransactionalID("checkout"))
 	d.repeat(50*time.Millisecond, func(ctx context.Context) {
@@ -50,7 +50,7 @@ func healthyUnderLoad(d *drill) {
 }
 
 func openTransaction(d *drill) {
-	d.startKRaft("", combined)
+	d.startCluster(1)
 	d.createTopic("1")
 	producer := d.client(kgo.TransactionalID("checkout"), kgo.TransactionTimeout(10*time.Minute))
 	d.inject(func() {
@@ -62,14 +62,15 @@ func openTransaction(d *drill) {
 }
 
 func rebalanceLoop(d *drill) {
-	d.startKRaft("", combined)
+	d.startCluster(1)
 	d.createTopic("1,1")
 	d.client(kgo.ConsumeTopics(topic), kgo.ConsumerGroup(group), kgo.Balancers(kgo.RangeBalancer()))
 	const crashLoop = `for round in $(seq 100); do
-  timeout --foreground 5 "$0" console-consumer --bootstrap-server "$1" --topic "$2" --group "$3"
+  timeout --foreground 5 "$0" console-consumer --topic "$1" --group "$2"
 done`
 	consumer := d.NewProcess("consumer")
-	d.inject(func() { d.must(consumer.Spawn(nil, "sh", "-c", crashLoop, d.Kalda, d.address, topic, group)) },
+	profile := []string{"KALDA_PROFILE=" + d.profile}
+	d.inject(func() { d.must(consumer.Spawn(profile, "sh", "-c", crashLoop, d.Kalda, topic, group)) },
 		health.RebalanceLoop, group)
 	consumer.ExitExpected = true
 	d.runBlock("--members")
@@ -77,8 +78,8 @@ done`
 }
 
 func stuckMove(d *drill) {
-	d.startKRaft("", combined, broker)
-	d.createTopic("1")
+	d.startCluster(3)
+	d.createTopic("1", oneCopy)
 	d.produceMiB(30)
 	plan := filepath.Join(d.Work, "plan.json")
 	d.must(os.WriteFile(plan, []byte(`{"version":1,"partitions":[{"topic":"orders","partition":0,"replicas":[2]}]}`), 0o600))
@@ -91,14 +92,15 @@ func stuckMove(d *drill) {
 }
 
 func leftoverThrottle(d *drill) {
-	victim := d.startKRaft("", combined, broker)[1]
-	d.createTopic("1:2", "leader.replication.throttled.replicas=*", "follower.replication.throttled.replicas=*")
+	victim := d.startCluster(3)[1]
+	d.createTopic("1:2:3",
+		"leader.replication.throttled.replicas=*", "follower.replication.throttled.replicas=*")
 	d.tool("configs", "--alter", "--broker", "1", "--add-config", "leader.replication.throttled.rate=1")
 	d.inject(func() {
 		d.must(victim.Stop(syscall.SIGTERM))
 		d.produceMiB(20)
 		d.must(victim.Start())
-	}, health.NodeNotReady, "broker 2 is not ready.*out of sync", health.BrokerDown)
+	}, health.NodeNotReady, "broker 2 is not ready.*out of sync", awayFindings...)
 	d.followLink(health.UnderReplicated)
 	d.wantText(d.runBlock("--under-replicated-partitions"), topic)
 	d.runBlock("--delete-config")

@@ -5,7 +5,9 @@ package drills
 import (
 	"bytes"
 	"context"
+	"crypto/x509"
 	"fmt"
+	"net"
 	"os"
 	"slices"
 	"syscall"
@@ -27,8 +29,8 @@ func (d *drill) startEnsemble(n int, settings ...string) (servers []*launch.ZooK
 		servers, settings = append(servers, z), append(settings, z.MemberLine())
 	}
 	for _, z := range slices.Backward(servers) {
-		d.addressFlag, d.address, d.httpAddress = "--zookeeper", z.Address(), fmt.Sprint("127.0.0.1:", d.Port())
-		d.must(z.Configure(append(settings, "kalda.http.listener="+d.httpAddress)...))
+		d.access = plainAccess("--zookeeper", z.Address(), fmt.Sprint("127.0.0.1:", d.Port()))
+		d.must(z.Configure(append(settings, "kalda.http.listener="+d.console.Host)...))
 		text, err := os.ReadFile(z.ConfigFile)
 		text = bytes.ReplaceAll(text, []byte("4lw.commands.whitelist=*\n"), nil)
 		d.must(err, os.WriteFile(z.ConfigFile, text, 0o600), z.Launch())
@@ -97,16 +99,27 @@ func zkExpiringCertificate(d *drill) {
 	keyStore := ca.Issue("server", "127.0.0.1").Path
 	d.startEnsemble(1, "sslQuorum=true", "ssl.quorum.keyStore.location="+keyStore,
 		"ssl.quorum.trustStore.location="+ca.TrustStore().Path)
-	d.replaceCertificate(ca, keyStore, "listener quorum on ZooKeeper server 1")
+	expiring := ca.IssueWith(func(c *x509.Certificate) {
+		c.IPAddresses, c.NotAfter = []net.IP{net.IPv4(127, 0, 0, 1)}, time.Now().Add(60*time.Hour)
+	})
+	d.inject(func() { d.must(os.Rename(expiring.Path, keyStore)) }, health.CertificateExpiring,
+		"listener quorum on ZooKeeper server 1 expires within 3 days")
+	d.runBlock("cp", "KEY_STORE="+keyStore, "NEW_KEY_STORE="+ca.Issue("renewed", "127.0.0.1").Path)
 }
 
 func (d *drill) startZKMode() (zooKeeper *launch.ZooKeeper, brokers []*launch.Kafka) {
 	zooKeeper = d.startEnsemble(1)[0]
 	for id := 1; id <= 2; id++ {
-		k, settings := d.newKafka(id)
+		k := d.NewKafka(fmt.Sprint("node", id), launch.Kalda, id)
+		d.mountDisk(k.Data)
+		settings := "kalda.http.listener=" + k.HTTPAddress() + quickSettings
 		d.must(k.ConfigureZKMode(zooKeeper.Address(), settings), k.Launch())
 		brokers = append(brokers, k)
-		d.awaitReady(brokers) // So broker 1 is the controller.
+		a := plainAccess("--bootstrap-server", k.Address(), k.HTTPAddress())
+		d.awaitReady(k, a) // So broker 1 is the controller.
+		if id == 1 {
+			d.access = a
+		}
 	}
 	d.createTopic("2:1")
 	return zooKeeper, brokers

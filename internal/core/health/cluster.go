@@ -17,7 +17,10 @@ type Cluster struct {
 	Mirrors []*Mirror
 
 	CommandConfig string // the observer's client file, for those commands; may be empty
-	File          *File  // to compare with the running nodes; may be nil
+	// NeedsProfile says that Address is secured, and that no client file for it is known. Those commands then
+	// name no address, so that they take it and the login from the operator's KALDA_PROFILE.
+	NeedsProfile bool
+	File         *File // to compare with the running nodes; may be nil
 
 	ZooKeeperMode bool
 	Controller    meta.NodeID // in ZooKeeper mode

@@ -133,6 +133,9 @@ func (e *evaluation) subject(id meta.NodeID) subject {
 
 // command returns a tool's command line for this cluster, in backquotes.
 func (e *evaluation) command(tool, arguments string) string {
+	if e.NeedsProfile {
+		return "`kalda " + strings.TrimSpace(tool+" "+arguments) + "`"
+	}
 	if e.CommandConfig != "" {
 		arguments = "--command-config " + quotedWord(e.CommandConfig) + " " + arguments
 	}

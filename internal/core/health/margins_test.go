@@ -90,6 +90,14 @@ func TestAFencedBrokerIsToldOfAShortSession(t *testing.T) {
 	}
 }
 
+func TestSuggestedCommandsLeaveASecuredAddressToTheProfile(t *testing.T) {
+	c := healthyCluster()
+	c.NeedsProfile, c.Topics[0].MinISR = true, 4
+	if next := c.Findings(nil)[0].Next; !strings.Contains(next, "`kalda topics --describe`") {
+		t.Error(next)
+	}
+}
+
 func TestSuggestedCommandsNameTheClientFile(t *testing.T) {
 	c := healthyCluster()
 	c.CommandConfig, c.Topics[0].MinISR = "Jo's file", 4

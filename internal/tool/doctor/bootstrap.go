@@ -163,5 +163,6 @@ func (x *examination) chooseServer(ctx context.Context) (string, *authn.Client) 
 		x.addFinding(Error, "security", best.addr, best.err.Error(), advice)
 		return "", nil
 	}
+	x.logsInAsNode = best.security != settings[0]
 	return best.addr, best.security
 }

@@ -40,6 +40,7 @@ func (x *examination) checkCluster(ctx context.Context) {
 		return
 	}
 	c.Address, c.CommandConfig = addr, x.options.ClientFile
+	c.NeedsProfile = x.logsInAsNode
 	brokers := &healthquery.Links{Network: security, Timeout: dialTimeout, ClusterID: c.ID}
 	defer brokers.Close()
 	// A forwarded request may hang, so it has a connection of its own.

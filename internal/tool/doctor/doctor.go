@@ -125,6 +125,7 @@ type examination struct {
 
 	liveControllers []string // the configured addresses at which a controller has answered
 	isRefused       bool     // A controller has refused the certificate, the login or the rights of this node.
+	logsInAsNode    bool     // the cluster is asked with the node's inter-broker settings
 }
 
 // addFinding adds a finding to the report. check is its category, such as "config". where is the file, key or

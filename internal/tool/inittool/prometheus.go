@@ -11,6 +11,7 @@ scrape_configs:
     scheme: https
     static_configs:
       - targets: %s
+        labels: {software: kalda}
     tls_config:
       ca_file: ca.crt
 %s
