@@ -5,9 +5,14 @@ package drills
 import (
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"strings"
 	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/transport"
@@ -100,7 +105,7 @@ func (d *drill) expire(k *launch.Kafka, store, pattern string) {
 	file := "/" + k.Host + "/tls/" + store
 	d.inject(func() { d.must(os.Rename(d.Work+"/expiring"+file, d.Work+"/cluster"+file)) },
 		health.CertificateExpiring, pattern+" expires within 3 days")
-	d.runBlock("--renew")
+	d.runBlock("--renew", "FOLDER=cluster")
 }
 
 func expiringCertificate(d *drill) {
@@ -112,11 +117,21 @@ func controllerCertificate(d *drill) {
 	d.expire(d.startControllers()[1], "peer-2.pem", "CONTROLLER.* on node 2")
 }
 
+// loggedInConnection returns a connection that stays open. A broker soon closes one without a login.
+func (d *drill) loggedInConnection(address string) (conn net.Conn) {
+	dial := func(ctx context.Context, _, _ string) (_ net.Conn, err error) {
+		conn, err = d.security.Dial(ctx, address)
+		return conn, err
+	}
+	client := d.client(kgo.Dialer(dial), kgo.ConnIdleTimeout(15*time.Minute))
+	_, err := kmsg.NewPtrMetadataRequest().RequestWith(d.Ctx, client.SeedBrokers()[0])
+	d.must(err)
+	return conn
+}
+
 func (d *drill) leakConnections(address string, count int) {
 	for range count {
-		conn, err := d.security.Dial(d.Ctx, address)
-		d.must(err)
-		d.T.Cleanup(func() { conn.Close() })
+		d.loggedInConnection(address)
 	}
 }
 

@@ -44,12 +44,15 @@ func TestEachFindingHasARunbookAndAnAlert(t *testing.T) {
 	}
 }
 
-// A pasted block must be one command, which stops at each variable that is not set.
+// A pasted block must be one command, which stops at each variable that is not set. Only a command that
+// changes nothing may do without a variable.
 func TestRunbookBlocksAreSafeToPaste(t *testing.T) {
 	page := readRepositoryFile(t, "docs/runbooks.md")
+	readOnly := regexp.MustCompile(`^kalda (doctor($| --bundle)|\S+ (--)?(describe|list|status))`)
 	for _, match := range regexp.MustCompile("(?s)```sh\n(.*?)\n```").FindAllStringSubmatch(page, -1) {
 		block := match[1]
-		if regexp.MustCompile(`[^\\&]\n`).MatchString(block) || !strings.Contains(block, ":?}") {
+		isSafe := strings.Contains(block, ":?}") || readOnly.MatchString(block)
+		if regexp.MustCompile(`[^\\&]\n`).MatchString(block) || !isSafe {
 			t.Errorf("this block has several commands, or no guard:\n%s", block)
 		}
 		for _, variable := range regexp.MustCompile(`\$(\w+)`).FindAllStringSubmatch(block, -1) {

@@ -55,7 +55,7 @@ start() {
 stop() { kill -- "-$server" && wait "$server"; }
 
 start_node() { start kalda server server.properties; }
-restart_node() { stop && start_node && ready "" --retry 200 --retry-delay 1 --retry-connrefused; }
+restart_node() { stop && start_node && ready "" --retry 200 --retry-delay 1 --retry-all-errors; }
 
 # ready [ADDRESS [OPTION...]] asks the machine's own node by default.
 ready() {
