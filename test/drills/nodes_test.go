@@ -109,12 +109,12 @@ func (d *drill) expire(k *launch.Kafka, store, pattern string) {
 }
 
 func expiringCertificate(d *drill) {
-	d.expire(d.startCluster(3)[1], "server-2.pem", "CLIENT.* on broker 2")
+	d.expire(d.startCluster(3)[1], "server-2.pem", "CLIENT on broker 2")
 }
 
 // No client can connect to the node that knows of this fault.
 func controllerCertificate(d *drill) {
-	d.expire(d.startControllers()[1], "peer-2.pem", "CONTROLLER.* on node 2")
+	d.expire(d.startControllers()[1], "peer-2.pem", "CONTROLLER on node 2")
 }
 
 // loggedInConnection returns a connection that stays open. A broker soon closes one without a login.

@@ -90,6 +90,15 @@ func TestAFencedBrokerIsToldOfAShortSession(t *testing.T) {
 	}
 }
 
+func TestCertificatesThatExpireTogetherAreOneFinding(t *testing.T) {
+	c := healthyCluster()
+	c.Brokers[0].Report.Certificates = []Certificate{{"CLIENT", day}, {"INTERNAL", 5 * day}, {"http", day}}
+	found := c.Findings(nil)
+	if len(found) != 2 || !strings.HasSuffix(found[0].Cause, "2 days, like that of listener http") {
+		t.Error(found)
+	}
+}
+
 func TestSuggestedCommandsLeaveASecuredAddressToTheProfile(t *testing.T) {
 	c := healthyCluster()
 	c.NeedsProfile, c.Topics[0].MinISR = true, 4

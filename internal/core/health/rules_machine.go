@@ -34,11 +34,18 @@ func (l *findingList) checkMachine(node subject, r *Report) (fault *Finding) {
 		cause := fmt.Sprintf("a disk of %s is slow: a sync takes %v on average", node, r.SlowSync.Round(time.Millisecond))
 		fault = cmp.Or(fault, l.add(node.finding(DiskSlow, Warning, cause, inspectDisk)))
 	}
+	byExpiry := map[string]*Finding{} // Listeners usually share a certificate.
 	for _, c := range r.Certificates {
 		if c.ValidFor >= certificateNotice {
 			continue
 		}
+		_, state := expiry(c.ValidFor)
+		if same := byExpiry[state]; same != nil {
+			same.Cause += ", like that of listener " + c.Listener
+			continue
+		}
 		f := l.add(c.finding(node))
+		byExpiry[state] = f
 		if c.ValidFor <= 0 {
 			fault = cmp.Or(fault, f)
 		}
