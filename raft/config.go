@@ -79,6 +79,8 @@ type Config struct {
 const (
 	listenerName       = "RAFT"
 	minElectionTimeout = 10 * time.Millisecond
+	// maxFetches bounds the fetches, and so the connections, of a follower that is far from its leader.
+	maxFetches = 16
 )
 
 func (c *Config) setDefaults() {
@@ -175,7 +177,7 @@ func (n *Node) quorumConfig(id *identity) quorum.Config {
 		RetryBackoff: c.ElectionTimeout / 50, CommitNoticeDelay: 2 * time.Millisecond,
 
 		SegmentBytes: c.SegmentBytes, SnapshotBytes: c.SnapshotBytes, SnapshotInterval: c.SnapshotInterval,
-		KeepSnapshots: 2, QueueSize: 2 * (maxEngineCalls + maxConnections),
+		KeepSnapshots: 2, MaxFetches: maxFetches, QueueSize: 2 * (maxEngineCalls + maxConnections),
 		FS: n.fs, Network: n.network, Logger: c.Logger,
 	}
 	for _, p := range c.Peers {

@@ -27,9 +27,15 @@ func failProposals(proposals []*proposal, o outcome, reason string) {
 	}
 }
 
-// proposalQueue gathers proposals into batches. One batch is in flight at a time, which costs nothing because
-// a follower has only one fetch in flight. So the proposals that arrive during one commit share the next
-// sync, and when the leader is lost, those that still wait are known not to be applied.
+// appendedBatch is a batch that is in the log and not yet committed.
+type appendedBatch struct {
+	proposals []*proposal
+	last      int64 // the offset of the last command
+}
+
+// proposalQueue gathers proposals into batches. It has only as many batches in flight as the followers have
+// fetches, which is one unless they are distant. So the proposals that arrive meanwhile share the next sync,
+// and when the leader is lost, those that still wait are known not to be applied.
 type proposalQueue struct {
 	reusable sync.Pool
 
@@ -38,9 +44,10 @@ type proposalQueue struct {
 	waiting  []*proposal
 	commands [][]byte // scratch space for flush
 
-	inFlight []*proposal // appended and not yet committed
-	last     int64       // the offset of the last of them
-	epoch    int32       // in which they were appended
+	inFlight []appendedBatch // the oldest is first
+	appended int             // the proposals of those batches
+	epoch    int32           // in which they were appended
+	width    int             // how many batches may be in flight
 }
 
 func (n *Node) propose(ctx context.Context, command []byte) response {
@@ -53,11 +60,11 @@ func (n *Node) propose(ctx context.Context, command []byte) response {
 		p = &proposal{done: make(chan response, 1)}
 	}
 	p.command = command
-	added, idle := q.add(p)
+	added, becameDue := q.add(p)
 	if !added {
 		return failure(retriable, "the leader is overloaded or stopping")
 	}
-	if idle {
+	if becameDue {
 		n.wake()
 	}
 	select {
@@ -73,15 +80,26 @@ func (n *Node) propose(ctx context.Context, command []byte) response {
 	}
 }
 
-// add queues p. idle says that nothing else will make the engine call flush.
-func (q *proposalQueue) add(p *proposal) (added, idle bool) {
+// add queues p. becameDue says that nothing else will make the engine call flush.
+func (q *proposalQueue) add(p *proposal) (added, becameDue bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.closed || len(q.waiting) == maxQueuedProposals {
 		return false, false
 	}
+	wasDue := q.isBatchDue()
 	q.waiting = append(q.waiting, p)
-	return true, len(q.waiting) == 1 && q.inFlight == nil
+	return true, !wasDue && q.isBatchDue()
+}
+
+// isBatchDue reports whether the waiting proposals should be appended now. Beside other batches, a batch needs
+// an equal share of the proposals in flight. That spreads the batches over the round trip, without a timer.
+// Otherwise the first few proposals would use up all fetches, and the rest would wait for a whole round trip.
+func (q *proposalQueue) isBatchDue() bool {
+	if len(q.inFlight) == 0 {
+		return len(q.waiting) > 0
+	}
+	return len(q.inFlight) < q.width && len(q.waiting)*(q.width-1) >= q.appended
 }
 
 // withdraw removes p if it has not been appended.
@@ -95,17 +113,27 @@ func (q *proposalQueue) withdraw(p *proposal) bool {
 	return i >= 0
 }
 
-// flush appends the next batch if the previous one is settled.
-func (q *proposalQueue) flush(w quorum.Writer) {
+// flush appends the batches that are due, up to width in flight.
+func (q *proposalQueue) flush(w quorum.Writer, width int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.inFlight != nil && (!w.Leading() || w.Epoch() != q.epoch) {
-		failProposals(q.inFlight, unknown, "the leader was deposed while it replicated the command")
-		q.inFlight = nil
+	if !w.Leading() || w.Epoch() != q.epoch {
+		q.failInFlight("the leader was deposed while it replicated the command")
 	}
-	if q.inFlight != nil || len(q.waiting) == 0 {
-		return
+	q.width = width
+	for q.isBatchDue() {
+		q.appendBatch(w)
 	}
+}
+
+func (q *proposalQueue) failInFlight(reason string) {
+	for _, b := range q.inFlight {
+		failProposals(b.proposals, unknown, reason)
+	}
+	q.inFlight, q.appended = nil, 0
+}
+
+func (q *proposalQueue) appendBatch(w quorum.Writer) {
 	size := 0
 	for _, p := range q.waiting {
 		size += len(p.command)
@@ -122,7 +150,9 @@ func (q *proposalQueue) flush(w quorum.Writer) {
 		q.waiting = nil
 		return
 	}
-	q.inFlight, q.last, q.epoch = slices.Clone(q.waiting[:count]), last, w.Epoch()
+	q.inFlight = append(q.inFlight, appendedBatch{slices.Clone(q.waiting[:count]), last})
+	q.appended += count
+	q.epoch = w.Epoch()
 	q.waiting = slices.Delete(q.waiting, 0, count)
 }
 
@@ -131,8 +161,10 @@ func (q *proposalQueue) flush(w quorum.Writer) {
 func (q *proposalQueue) takeCommitted(b *quorum.Batch) (proposals []*proposal) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if b.Last == q.last && b.Epoch == q.epoch {
-		proposals, q.inFlight = q.inFlight, nil
+	if len(q.inFlight) > 0 && b.Last == q.inFlight[0].last && b.Epoch == q.epoch {
+		proposals = q.inFlight[0].proposals
+		q.inFlight = slices.Delete(q.inFlight, 0, 1)
+		q.appended -= len(proposals)
 	}
 	return proposals
 }
@@ -141,6 +173,6 @@ func (q *proposalQueue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	failProposals(q.waiting, retriable, "the leader stopped")
-	failProposals(q.inFlight, unknown, "the leader stopped while it replicated the command")
-	q.closed, q.waiting, q.inFlight = true, nil, nil
+	q.failInFlight("the leader stopped while it replicated the command")
+	q.closed, q.waiting = true, nil
 }

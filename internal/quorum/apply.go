@@ -35,10 +35,10 @@ func (r *batchCache) truncate(to kraft.Offset) {
 	r.batches = slices.Clip(r.batches)
 }
 
-// lastBatchAt returns the log's last batch if it starts at base, and otherwise nil. A follower that keeps up
-// fetches exactly that batch.
-func (r *batchCache) lastBatchAt(base kraft.Offset) []byte {
-	if n := len(r.batches); n > 0 && r.batches[n-1].Base == base {
+// batchBetween returns the log's last batch if it reaches from base to end, and otherwise nil. A follower that
+// keeps up fetches exactly that batch.
+func (r *batchCache) batchBetween(base, end kraft.Offset) []byte {
+	if n := len(r.batches); n > 0 && r.batches[n-1].Base == base && r.batches[n-1].Last+1 == end {
 		return r.batches[n-1].Data
 	}
 	return nil

@@ -68,6 +68,7 @@ type Config struct {
 
 	KeepSnapshots     int           // see EngineConfig
 	CommitNoticeDelay time.Duration // see kraft.Config
+	MaxFetches        int           // see kraft.Config; the default is 4 on a controller, and otherwise 1
 
 	QueueSize int // The most submitted functions and requests that may wait. The default is 4096.
 
@@ -96,6 +97,9 @@ func (c *Config) setDefaults() {
 	c.SnapshotBytes = cmp.Or(c.SnapshotBytes, 20<<20)
 	c.RetentionBytes = cmp.Or(c.RetentionBytes, 100<<20)
 	c.QueueSize = cmp.Or(c.QueueSize, 4096)
+	if c.Controller { // Brokers are many, and no commit waits for them.
+		c.MaxFetches = cmp.Or(c.MaxFetches, 4)
+	}
 	c.FS = cmp.Or(c.FS, vfs.OS())
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 }

@@ -134,7 +134,7 @@ func (d *requestDecoder) fetch(r *kmsg.FetchRequest) kraft.Request {
 		From: kraft.Key{ID: r.ReplicaID, Dir: p.ReplicaDirectoryID}, Epoch: kraft.Epoch(p.CurrentLeaderEpoch),
 		Offset: kraft.Offset(p.FetchOffset), LastEpoch: kraft.Epoch(p.LastFetchedEpoch),
 		HighWatermark: kraft.HighWatermarkNotSupported, MaxWait: time.Duration(r.MaxWaitMillis) * time.Millisecond,
-		MaxBytes: r.MaxBytes,
+		MaxBytes: r.MaxBytes, Pipeline: decodePipelineRequest(&r.UnknownTags),
 	}
 	if r.Version >= 15 {
 		out.From.ID = r.ReplicaState.ID
@@ -234,6 +234,7 @@ func (e requestEncoder) fetch(r *kraft.FetchRequest) kmsg.Request {
 	req.ReplicaState.ID, req.ReplicaState.Epoch = r.From.ID, -1
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(r.MaxWait.Milliseconds()), 0, r.MaxBytes
 	req.SessionID, req.SessionEpoch = 0, -1
+	setPipelineRequest(&req.UnknownTags, r.Pipeline)
 	p.CurrentLeaderEpoch, p.FetchOffset, p.LastFetchedEpoch = int32(r.Epoch), int64(r.Offset), int32(r.LastEpoch)
 	p.PartitionMaxBytes, p.ReplicaDirectoryID, p.HighWatermark = 0, r.From.Dir, int64(r.HighWatermark)
 	t.TopicID, t.Partitions = topicID, append(t.Partitions, p)

@@ -110,6 +110,7 @@ func (d responseDecoder) fetch(r *kmsg.FetchResponse) kraft.Response {
 	}
 	out := &kraft.FetchResponse{
 		Status: s, HighWatermark: kraft.Offset(p.HighWatermark), LogStart: kraft.Offset(p.LogStartOffset),
+		Pipeline: decodePipelineResponse(&r.UnknownTags),
 	}
 	if p.DivergingEpoch.Epoch >= 0 {
 		out.Diverging = &kraft.EpochEnd{

@@ -135,6 +135,7 @@ func fetchResponse(req *kmsg.FetchRequest, b *kraft.FetchResponse) kmsg.Response
 	if b.Snapshot != nil {
 		p.SnapshotID.Epoch, p.SnapshotID.EndOffset = int32(b.Snapshot.Epoch), int64(b.Snapshot.Offset)
 	}
+	setPipelineResponse(&resp.UnknownTags, b.Pipeline)
 	p.RecordBatches = b.Records
 	if p.RecordBatches == nil {
 		p.RecordBatches = []byte{} // Send an empty record set rather than a null one.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -23,8 +24,9 @@ const (
 	maxReconnectBackoff = 100 * time.Millisecond
 )
 
-// peers sends the core's requests, one at a time to each destination. A new request abandons the previous
-// one and its connection, so that a parked Fetch never delays a Vote.
+// peers sends the core's requests. A new request abandons the earlier ones to its destination, and their
+// connections, so that a parked Fetch never delays a Vote. Only the requests of a pipeline run side by side,
+// each on a connection of its own. So a destination has at most Config.MaxFetches connections.
 type peers struct {
 	cfg         *Config
 	ctx         context.Context
@@ -32,20 +34,21 @@ type peers struct {
 	encoder     requestEncoder
 	deliver     func(kraft.Input)
 	workers     sync.WaitGroup
-	idleWorkers chan func()        // Workers without a request receive from this channel.
-	links       map[kraft.ID]*link // Only the quorum's goroutine uses this map.
+	idleWorkers chan func()          // Workers without a request receive from this channel.
+	links       map[kraft.ID][]*link // Only the quorum's goroutine uses this map.
 }
 
-// link is the connection to one destination.
+// link is one connection to a destination.
 type link struct {
 	client  *peer.Client
 	addr    atomic.Pointer[string]
 	abandon context.CancelFunc // It cancels the latest request.
+	calls   atomic.Int32       // The requests that have not returned, including abandoned ones.
 	failing atomic.Bool        // The latest request failed, and the failure was logged.
 }
 
 func newPeers(cfg *Config, deliver func(kraft.Input)) *peers {
-	p := &peers{cfg: cfg, deliver: deliver, links: map[kraft.ID]*link{}, idleWorkers: make(chan func())}
+	p := &peers{cfg: cfg, deliver: deliver, links: map[kraft.ID][]*link{}, idleWorkers: make(chan func())}
 	p.ctx, p.stop = context.WithCancel(context.Background())
 	if cfg.ClusterID != "" {
 		p.encoder.clusterID = &cfg.ClusterID
@@ -78,24 +81,46 @@ func requirePreVoteSupport(req kmsg.Request) error {
 
 // send starts a request and never blocks. The response or the failure is passed to p.deliver.
 func (p *peers) send(s kraft.Send) {
-	l := p.links[s.To]
-	if l == nil {
-		l = p.newLink()
-		p.links[s.To] = l
-	}
-	l.abandon()
+	l := p.linkFor(&s)
+	l.calls.Add(1)
 	l.addr.Store(new(net.JoinHostPort(s.Endpoint.Host, strconv.Itoa(int(s.Endpoint.Port)))))
 	ctx, cancel := context.WithTimeout(p.ctx, p.cfg.RequestTimeout)
 	l.abandon = cancel
 	request := func() {
 		defer cancel()
-		p.deliver(p.call(ctx, l, &s))
+		result := p.call(ctx, l, &s)
+		l.calls.Add(-1)
+		p.deliver(result)
 	}
 	select {
 	case p.idleWorkers <- request:
 	default:
 		p.workers.Go(func() { p.runWorker(request) })
 	}
+}
+
+// linkFor chooses the link for a request, preferably one that is idle and connected. Unless the request is
+// pipelined, it closes the destination's other links.
+func (p *peers) linkFor(s *kraft.Send) *link {
+	links := p.links[s.To]
+	ready := slices.IndexFunc(links, func(l *link) bool { return l.calls.Load() == 0 && !l.failing.Load() })
+	if len(links) == 0 || s.Pipelined && ready < 0 {
+		added := p.newLink()
+		p.links[s.To] = append(links, added)
+		return added
+	}
+	chosen := links[max(ready, 0)]
+	if s.Pipelined {
+		return chosen
+	}
+	for _, l := range links {
+		l.abandon()
+		if l != chosen {
+			p.workers.Go(l.client.Close)
+		}
+	}
+	p.links[s.To] = slices.Replace(links, 0, len(links), chosen)
+	return chosen
 }
 
 // runWorker runs requests until close is called. Workers are reused because a new goroutine would have to
@@ -123,7 +148,8 @@ func (p *peers) call(ctx context.Context, l *link, s *kraft.Send) kraft.Input {
 		return kraft.IncomingResponse{RequestID: s.RequestID, Body: body}
 	}
 	unsupported := errors.Is(err, peer.ErrUnsupportedVersion)
-	if !unsupported && !errors.Is(err, context.Canceled) && !l.failing.Swap(true) {
+	abandoned := errors.Is(err, context.Canceled) || errors.Is(err, peer.ErrClosed)
+	if !unsupported && !abandoned && !l.failing.Swap(true) {
 		p.cfg.Logger.Warn("cannot reach a member of the quorum; retrying", "error", err)
 	}
 	return kraft.RequestFailed{
@@ -136,7 +162,9 @@ func (p *peers) call(ctx context.Context, l *link, s *kraft.Send) kraft.Input {
 func (p *peers) close() {
 	p.stop()
 	p.workers.Wait()
-	for _, l := range p.links {
-		l.client.Close()
+	for _, links := range p.links {
+		for _, l := range links {
+			l.client.Close()
+		}
 	}
 }

@@ -125,6 +125,7 @@ func (c *Config) coreConfig() (kraft.Config, error) {
 		RequestTimeout: c.RequestTimeout, RetryBackoff: c.RetryBackoff,
 		FetchMaxBytes: c.FetchMaxBytes, FetchSnapshotMaxBytes: c.FetchSnapshotMaxBytes, Seed: rand.Uint64(),
 		AutoJoin: c.AutoJoin, FastFailover: c.FastFailover, CommitNoticeDelay: c.CommitNoticeDelay,
+		MaxFetches: c.MaxFetches, PipelineBackoff: 5 * c.FetchTimeout,
 	}
 	if at := c.Committed; at.Offset > 0 {
 		k.CommittedBeforeRestart = kraft.EpochEnd{Epoch: kraft.Epoch(at.Epoch), End: kraft.Offset(at.Offset + 1)}

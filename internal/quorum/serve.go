@@ -73,11 +73,11 @@ func (e *Engine) readReplyData(r *kraft.Reply) error {
 }
 
 func (e *Engine) readRecords(b *kraft.FetchResponse) (err error) {
-	b.Records = e.cache.lastBatchAt(b.ReadFrom)
+	b.Records = e.cache.batchBetween(b.ReadFrom, b.ReadTo)
 	if b.Records != nil {
 		return nil
 	}
-	if _, b.Records, err = e.readLog(b.ReadFrom, e.core.State().Log.End, int(b.MaxBytes)); err == nil {
+	if _, b.Records, err = e.readLog(b.ReadFrom, b.ReadTo, int(b.MaxBytes)); err == nil {
 		return nil
 	}
 	b.Error = kerr.KafkaStorageError

@@ -136,6 +136,9 @@ func (q *Quorum) HasRecord(offset int64, epoch int32) bool {
 	return log.InEpoch(kraft.Offset(offset), kraft.Epoch(epoch))
 }
 
+// PipelineWidth is kraft.Core.PipelineWidth. Only the Machine may call it.
+func (q *Quorum) PipelineWidth() int { return q.engine.Core().PipelineWidth() }
+
 // IsCurrentSince reports whether the Machine has everything that its leader knew to be committed at time t,
 // which is in the past. A leader may have been replaced during a stall, so it counts only once a majority
 // has its whole log.

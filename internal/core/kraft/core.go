@@ -56,6 +56,10 @@ type Core struct {
 	keepAliveID     uint64 // The request id of the latest Fetch of sendKeepAlive.
 	download        *snapshotDownload
 
+	pipeline       *pipeline // Follower: nil while it makes ordinary fetches, one at a time.
+	nextPipelineAt time.Time // When the backoff after an aborted pipeline ends.
+	roundTrips     roundTrips
+
 	nextContact               int        // The index into contacts() of the next one to ask for the leader.
 	lastFailedFetchEndpoint   Endpoint   // Where the latest Fetch went, if it failed.
 	otherClusterContacts      []Endpoint // The controllers that have another cluster id.
@@ -205,6 +209,10 @@ func (c *Core) onRequest(in IncomingRequest) {
 }
 
 func (c *Core) onResponse(in IncomingResponse) {
+	if i := c.pipeline.indexOf(in.RequestID); i >= 0 {
+		c.onPipelinedResponse(i, in.Body)
+		return
+	}
 	p := c.peerByRequestID(in.RequestID)
 	if p == nil {
 		return // The request belongs to an earlier state, or has timed out.
@@ -241,6 +249,10 @@ func (c *Core) onResponse(in IncomingResponse) {
 }
 
 func (c *Core) onFailure(in RequestFailed) {
+	if i := c.pipeline.indexOf(in.RequestID); i >= 0 {
+		c.onPipelinedFailure(i)
+		return
+	}
 	p := c.peerByRequestID(in.RequestID)
 	if p == nil {
 		return
@@ -334,6 +346,12 @@ func (c *Core) Deadline() time.Time {
 		if c.awaitsSync() {
 			consider(c.keepAliveAt())
 		}
+		if p := c.pipeline; p != nil && p.isBlocked() {
+			consider(p.stallAt)
+		}
+		if p := c.pipeline; p != nil && len(p.inFlight) > 0 {
+			consider(p.inFlight[0].deadline)
+		}
 	case Leader:
 		consider(c.leaderState.nextBeginQuorumEpochAt)
 		consider(c.leaderState.checkQuorumDeadline)
@@ -345,6 +363,7 @@ func (c *Core) Deadline() time.Time {
 		}
 		for i := range c.leaderState.parkedFetches {
 			consider(c.leaderState.parkedFetches[i].deadline)
+			consider(c.leaderState.parkedFetches[i].noticeAt)
 		}
 	default:
 		consider(c.electionDeadline)

@@ -29,5 +29,7 @@
 //   - The epoch never decreases.
 //   - Within an epoch, a replica never forgets its vote or the leader.
 //   - The high watermark never decreases, and nothing below it is truncated.
+//   - A fetch offset is durable on its sender, and only fetch offsets count toward a commit. That also holds
+//     with several fetches in flight; see pipeline.go.
 //   - A replica that learns of two leaders in one epoch stops, through Effects.Fatal.
 package kraft

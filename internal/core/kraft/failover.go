@@ -9,6 +9,7 @@ import "time"
 
 // suspectLeader makes this node grant pre-votes from now on, and start an election after delay at the latest.
 func (c *Core) suspectLeader(delay time.Duration) {
+	c.pipeline = nil // Its responses in flight must not count as signs of life.
 	c.fetchedFromLeader, c.leaderSuspected = false, true
 	if at := c.now.Add(delay); at.Before(c.fetchDeadline) {
 		c.fetchDeadline = at

@@ -27,18 +27,21 @@ func (s *fetchSize) next() int32 {
 	return s.asked
 }
 
-// onResponse takes the size of a response, how long it took, and how long it was allowed to take.
-func (s *fetchSize) onResponse(bytes int, took, timeout time.Duration) {
-	prompt := timeout / promptFetchDivisor
-	full := bytes > int(s.asked/2) // A fetch of the log ends with the last batch that fits.
+// promptFetch returns the longest time that a prompt fetch takes.
+func (c *Core) promptFetch() time.Duration {
+	return min(c.cfg.RequestTimeout, c.cfg.FetchTimeout) / promptFetchDivisor
+}
+
+// nextSize returns the size that follows asked, given how many bytes have arrived and how long that took.
+func (c *Core) nextSize(asked int32, bytes int, took time.Duration) int32 {
+	full := bytes > int(asked/2) // A fetch of the log ends with the last batch that fits.
 	switch {
-	case !full || took > 2*prompt:
-		s.granted = s.asked / 2
-	case took > prompt:
-		s.granted = s.asked
-	default:
-		s.granted = min(2*s.asked, maxFetchBytes)
+	case !full || took > 2*c.promptFetch():
+		return asked / 2
+	case took > c.promptFetch():
+		return asked
 	}
+	return 2 * asked
 }
 
 // sizeFetch sets the limit of a request that is being sent, if that is a fetch without one.
@@ -53,7 +56,37 @@ func (c *Core) sizeFetch(body Request) {
 
 // adaptFetchSize learns from the response to the fetch that was in flight to p.
 func (c *Core) adaptFetchSize(p *peer, body Response) {
-	bytes := 0
+	size := c.nextSize(c.fetchSize.asked, payloadBytes(body), c.now.Sub(p.sentAt))
+	c.fetchSize.granted = min(size, maxFetchBytes)
+}
+
+// fetchWindow is the number of bytes that all requests of a pipeline share. It follows the rule of fetchSize,
+// and takes as many responses as the pipeline is wide for one response.
+type fetchWindow struct {
+	size, limit int32
+
+	// The other fields sum up the responses to the requests that were sent with this size.
+	afterRequestID   uint64
+	responses, bytes int
+	slowest          time.Duration
+}
+
+// adaptWindow learns from a response in the pipeline.
+func (c *Core) adaptWindow(requestID uint64, bytes int, took time.Duration) {
+	w := &c.pipeline.window
+	if requestID <= w.afterRequestID {
+		return
+	}
+	w.responses++
+	w.bytes += bytes
+	w.slowest = max(w.slowest, took)
+	if w.responses >= c.pipeline.width {
+		size := max(c.nextSize(w.size, w.bytes, w.slowest), initialFetchBytes)
+		*w = fetchWindow{size: min(size, w.limit), limit: w.limit, afterRequestID: c.lastRequestID}
+	}
+}
+
+func payloadBytes(body Response) (bytes int) {
 	if r, ok := body.(*FetchResponse); ok {
 		for i := range r.Batches {
 			bytes += len(r.Batches[i].Data)
@@ -62,5 +95,5 @@ func (c *Core) adaptFetchSize(p *peer, body Response) {
 	if r, ok := body.(*FetchSnapshotResponse); ok {
 		bytes = len(r.Data)
 	}
-	c.fetchSize.onResponse(bytes, c.now.Sub(p.sentAt), min(c.cfg.RequestTimeout, c.cfg.FetchTimeout))
+	return bytes
 }

@@ -32,6 +32,7 @@ type leaderState struct {
 	checkQuorumDeadline    time.Time   // When to resign unless a majority has fetched. Zero for a sole voter.
 	activeVoters           map[ID]bool // The voters that have fetched since checkQuorumDeadline was set.
 	parkedFetches          []parkedFetch
+	recent                 recentBatches
 	voterChange            *voterChange
 	reportedVoters         map[ID]Voter   // With kraft.version 0, each voter's latest UpdateVoter request.
 	scratch                []batch.Record // Append reuses this slice.
@@ -43,11 +44,16 @@ type leaderState struct {
 
 // replicaState is what the leader knows about one voter or observer.
 type replicaState struct {
-	key              Key
-	endOffset        Offset // Its log end offset, or NoOffset before its first fetch.
-	lastFetch        time.Time
-	lastCaughtUp     time.Time
-	leaderEndAtFetch Offset // The leader's log end offset at the replica's latest fetch.
+	key          Key
+	endOffset    Offset // Its log end offset, or NoOffset before its first fetch.
+	lastFetch    time.Time
+	lastCaughtUp time.Time
+	pipeline     *servedPipeline // nil if its latest Fetch was an ordinary one.
+
+	// Once the replica reaches target, which was the leader's log end offset at the time targetAt, it counts as
+	// caught up at that time.
+	target   Offset
+	targetAt time.Time
 
 	confirmedRequestID uint64 // The id of the latest BeginQuorumEpoch request that it accepted.
 }
@@ -69,7 +75,7 @@ func (c *Core) becomeLeader() {
 	c.leader, c.leaderEndpoints = c.cfg.Self.ID, c.cfg.Endpoints
 	c.leaderState = &leaderState{
 		epochStart: c.log.End, observers: map[Key]*replicaState{}, nextBeginQuorumEpochAt: c.now,
-		activeVoters: map[ID]bool{}, reportedVoters: map[ID]Voter{},
+		activeVoters: map[ID]bool{}, reportedVoters: map[ID]Voter{}, recent: recentBatches{{offset: c.log.End}},
 	}
 	c.leaderState.trackVoters(c.voters())
 	c.resetCheckQuorum()
@@ -156,6 +162,9 @@ func (c *Core) appendBatch(recs []batch.Record, isControl bool, controls []Contr
 	b.Last = b.Base + Offset(len(recs)) - 1
 	c.voterHistory.add(controls)
 	c.log.append(&b)
+	if l := c.leaderState; l != nil { // A Takeover has no leader.
+		l.recent = l.recent.with(&b)
+	}
 	c.effects.Disk = append(c.effects.Disk, Append{b})
 }
 
@@ -276,7 +285,8 @@ func (c *Core) reportedHW() Offset {
 }
 
 // updateReplica records a replica's fetch offset, which acknowledges everything below it.
-func (c *Core) updateReplica(k Key, offset Offset) {
+func (c *Core) updateReplica(fetch *FetchRequest) *replicaState {
+	k := fetch.From
 	r := c.leaderState.observers[k]
 	if findVoter(c.voters(), k) != nil && !c.isDuplicateVoter(k) {
 		r = c.leaderState.voter(k.ID)
@@ -294,12 +304,17 @@ func (c *Core) updateReplica(k Key, offset Offset) {
 			c.leaderState.observers[k] = r
 		}
 	}
-	if offset >= c.log.End {
+	r.endOffset, r.lastFetch = c.trackPipeline(r, fetch), c.now
+	reachedTarget := r.endOffset >= r.target
+	if r.endOffset >= c.log.End {
 		r.lastCaughtUp = c.now
-	} else if !r.lastFetch.IsZero() && offset >= r.leaderEndAtFetch {
-		r.lastCaughtUp = r.lastFetch
+	} else if reachedTarget && !r.targetAt.IsZero() {
+		r.lastCaughtUp = r.targetAt
 	}
-	r.endOffset, r.lastFetch, r.leaderEndAtFetch = offset, c.now, c.log.End
+	if reachedTarget || r.pipeline == nil { // A pipeline acknowledges a response several fetches later.
+		r.target, r.targetAt = c.log.End, c.now
+	}
+	return r
 }
 
 // isDuplicateVoter reports whether k is a second node, with another directory id, that fetches under the node

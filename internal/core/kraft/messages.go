@@ -127,6 +127,20 @@ type FetchRequest struct {
 	HighWatermark Offset // NoOffset if it is unknown. See also HighWatermarkNotSupported.
 	MaxWait       time.Duration
 	MaxBytes      int32
+	Pipeline      *PipelineRequest // nil if the sender runs no pipelines.
+}
+
+// PipelineRequest is Kalda's addition to a Fetch request. The zero value marks an ordinary Fetch that asks
+// whether the leader would serve a pipeline.
+type PipelineRequest struct {
+	ID    uint64 // A random number that all requests of one pipeline share.
+	Width int    // How many requests the follower keeps in flight.
+}
+
+// PipelineResponse answers a PipelineRequest.
+type PipelineResponse struct {
+	From   Offset        // Where the response's batches begin, or would begin.
+	Parked time.Duration // How long the request has waited at the leader.
 }
 
 // HighWatermarkNotSupported is the FetchRequest.HighWatermark of Fetch versions below 18, which lack the
@@ -141,11 +155,13 @@ type FetchResponse struct {
 	LogStart      Offset
 	Diverging     *EpochEnd
 	Snapshot      *SnapshotID
+	Pipeline      *PipelineResponse // nil if the leader serves no pipeline from the request's offset.
 
-	// In an outgoing response with NeedsLogRead set, the driver reads the log from ReadFrom into Records. It
-	// reads at most MaxBytes, but at least one batch.
+	// In an outgoing response with NeedsLogRead set, the driver reads the log from ReadFrom up to ReadTo into
+	// Records. It reads at most MaxBytes, but at least one batch.
 	NeedsLogRead bool
 	ReadFrom     Offset
+	ReadTo       Offset
 	MaxBytes     int32
 	Records      []byte
 
@@ -321,11 +337,12 @@ type Reply struct {
 	Body      Response
 }
 
-// Send is a request to another node. If an earlier request to that node is still in flight, the driver
-// abandons the earlier request.
+// Send is a request to another node. Unless it is Pipelined, the driver abandons the earlier requests to that
+// node that are still in flight.
 type Send struct {
 	RequestID uint64
 	To        ID
 	Endpoint  Endpoint
 	Body      Request
+	Pipelined bool // The request must not wait for the responses to earlier ones.
 }

@@ -17,6 +17,9 @@ const maxParkedFetches = 4096
 type parkedFetch struct {
 	in       IncomingRequest
 	req      *FetchRequest
+	pipeline *servedPipeline // nil for an ordinary Fetch.
+	arrived  time.Time
+	noticeAt time.Time // When it is answered only to report the high watermark, or zero.
 	deadline time.Time
 }
 
@@ -27,16 +30,17 @@ func (c *Core) onFetch(in IncomingRequest, r *FetchRequest) {
 		return
 	}
 	diverging, snapshot := c.log.validateFetchPosition(r.Offset, r.LastEpoch)
+	f := parkedFetch{in: in, req: r, arrived: c.now, deadline: c.now.Add(r.MaxWait)}
 	if diverging == nil && snapshot == nil && r.From.ID != NoID {
-		c.updateReplica(r.From, r.Offset)
+		f.pipeline = c.updateReplica(r).pipeline
 		c.advanceHighWatermark()
 	}
-	wait := diverging == nil && snapshot == nil && r.MaxWait > 0 && !c.hasUpdateFor(r)
+	wait := diverging == nil && snapshot == nil && r.MaxWait > 0 && !c.hasUpdateFor(&f)
 	if wait && len(c.leaderState.parkedFetches) < maxParkedFetches {
-		c.leaderState.parkedFetches = append(c.leaderState.parkedFetches, parkedFetch{in, r, c.now.Add(r.MaxWait)})
+		c.leaderState.parkedFetches = append(c.leaderState.parkedFetches, f)
 		return
 	}
-	c.answerFetch(in, r)
+	c.answerFetch(&f)
 }
 
 func (c *Core) checkFetch(r *FetchRequest) kerr.Code {
@@ -67,48 +71,75 @@ func (c *Core) checkLeader(e Epoch) kerr.Code {
 
 // hasUpdateFor reports whether a fetch should be answered now, because there are new records, or a new high
 // watermark that must not wait for Config.CommitNoticeDelay.
-func (c *Core) hasUpdateFor(r *FetchRequest) bool {
+func (c *Core) hasUpdateFor(f *parkedFetch) bool {
 	// A linearizable read on the follower may be waiting until the follower's high watermark reaches
 	// lastReadIndex, so a follower below it gets the new high watermark without delay.
-	urgent := c.cfg.CommitNoticeDelay == 0 || r.HighWatermark < c.leaderState.lastReadIndex
-	return c.log.End > r.Offset || urgent && c.hasOldHighWatermark(r)
+	urgent := c.cfg.CommitNoticeDelay == 0 || f.knownHighWatermark() < c.leaderState.lastReadIndex
+	from, to := c.rangeFor(f)
+	return to > from || urgent && c.reportedHW() > f.knownHighWatermark()
 }
 
-func (c *Core) hasOldHighWatermark(r *FetchRequest) bool {
-	return r.HighWatermark != HighWatermarkNotSupported && c.reportedHW() > r.HighWatermark
+// knownHighWatermark returns the high watermark that the sender has, or that is on its way there. No high
+// watermark exceeds HighWatermarkNotSupported.
+func (f *parkedFetch) knownHighWatermark() Offset {
+	if f.pipeline != nil {
+		return f.pipeline.sentHW
+	}
+	return f.req.HighWatermark
 }
 
-func (c *Core) answerFetch(in IncomingRequest, r *FetchRequest) {
-	diverging, snapshot := c.log.validateFetchPosition(r.Offset, r.LastEpoch)
+// rangeFor returns the part of the log from which a fetch would be answered now.
+func (c *Core) rangeFor(f *parkedFetch) (from, to Offset) {
+	if f.pipeline != nil {
+		return f.pipeline.sent, f.pipeline.nextEnd(c.leaderState.recent)
+	}
+	return f.req.Offset, c.log.End
+}
+
+func (c *Core) answerFetch(f *parkedFetch) {
+	r := f.req
 	resp := &FetchResponse{
-		Status: c.responseStatus(in, kerr.None), HighWatermark: c.reportedHW(), LogStart: c.log.Start,
-		Diverging: diverging, Snapshot: snapshot,
+		Status: c.responseStatus(f.in, kerr.None), HighWatermark: c.reportedHW(), LogStart: c.log.Start,
 	}
-	if diverging == nil && snapshot == nil && c.log.End > r.Offset {
-		resp.NeedsLogRead, resp.ReadFrom, resp.MaxBytes = true, r.Offset, maxFetchBytes
-		if r.MaxBytes > 0 {
-			resp.MaxBytes = min(r.MaxBytes, maxFetchBytes)
-		}
+	resp.Diverging, resp.Snapshot = c.log.validateFetchPosition(r.Offset, r.LastEpoch)
+	if resp.Diverging != nil || resp.Snapshot != nil {
+		c.reply(f.in, resp)
+		return
 	}
-	c.reply(in, resp)
+	resp.ReadFrom, resp.ReadTo = c.rangeFor(f)
+	resp.NeedsLogRead, resp.MaxBytes = resp.ReadTo > resp.ReadFrom, maxFetchBytes
+	if f.pipeline != nil {
+		f.pipeline.sent, f.pipeline.sentHW = resp.ReadTo, resp.HighWatermark
+	} else if r.MaxBytes > 0 {
+		resp.MaxBytes = min(r.MaxBytes, maxFetchBytes)
+	}
+	if c.canPipeline(r) {
+		resp.Pipeline = &PipelineResponse{From: resp.ReadFrom, Parked: c.now.Sub(f.arrived)}
+	}
+	c.reply(f.in, resp)
 }
 
 // completeParkedFetches answers the parked fetches that have an update or have reached their deadline. A new
-// high watermark alone brings the deadline forward to Config.CommitNoticeDelay from now.
+// high watermark alone is reported after Config.CommitNoticeDelay, and only once to each pipeline.
 func (c *Core) completeParkedFetches() {
-	noticeAt := c.now.Add(c.cfg.CommitNoticeDelay)
-	for i := range c.leaderState.parkedFetches {
-		if p := &c.leaderState.parkedFetches[i]; c.hasOldHighWatermark(p.req) && noticeAt.Before(p.deadline) {
-			p.deadline = noticeAt
+	parked := c.leaderState.parkedFetches
+	kept := 0
+	for i := range parked {
+		f := &parked[i]
+		if c.reportedHW() <= f.knownHighWatermark() {
+			f.noticeAt = time.Time{}
+		} else if f.noticeAt.IsZero() {
+			f.noticeAt = c.now.Add(c.cfg.CommitNoticeDelay)
 		}
+		noticeDue := !f.noticeAt.IsZero() && !c.now.Before(f.noticeAt)
+		if noticeDue || !c.now.Before(f.deadline) || c.hasUpdateFor(f) {
+			c.answerFetch(f)
+			continue
+		}
+		parked[kept] = *f
+		kept++
 	}
-	c.leaderState.parkedFetches = slices.DeleteFunc(c.leaderState.parkedFetches, func(p parkedFetch) bool {
-		if !c.hasUpdateFor(p.req) && c.now.Before(p.deadline) {
-			return false
-		}
-		c.answerFetch(p.in, p.req)
-		return true
-	})
+	c.leaderState.parkedFetches = slices.Delete(parked, kept, len(parked))
 }
 
 // failParkedFetches answers all parked fetches with NotLeaderOrFollower. c.epoch may already be the next
@@ -126,6 +157,12 @@ func (c *Core) failParkedFetches() {
 // after a failure, it sends the Fetch to the other voters and configured controllers, which may know of a new
 // leader.
 func (c *Core) fetchFromLeader() {
+	if c.pipeline != nil {
+		c.pollPipeline()
+	}
+	if c.pipeline != nil {
+		return
+	}
 	if c.awaitsSync() {
 		c.sendKeepAlive()
 		return
@@ -155,11 +192,14 @@ func (c *Core) awaitsSync() bool {
 }
 
 func (c *Core) sendFetch(to ID, at Endpoint) {
-	sent := c.send(to, at, &FetchRequest{
+	r := &FetchRequest{
 		From: c.cfg.Self, Epoch: c.epoch, Offset: c.log.End, LastEpoch: c.log.LastEpoch(), HighWatermark: c.hw,
 		MaxWait: c.cfg.FetchWait, MaxBytes: c.cfg.FetchMaxBytes,
-	})
-	if sent {
+	}
+	if c.cfg.MaxFetches > 1 {
+		r.Pipeline = &PipelineRequest{}
+	}
+	if c.send(to, at, r) {
 		c.inFlightFetchID, c.lastFailedFetchEndpoint = c.lastRequestID, Endpoint{}
 	}
 }

@@ -1,5 +1,7 @@
 package kraft
 
+import "time"
+
 // onFetchResponse does what the leader's response requires: it truncates the log, starts to download a
 // snapshot, or appends batches.
 func (c *Core) onFetchResponse(p *peer, r *FetchResponse) {
@@ -26,6 +28,7 @@ func (c *Core) onFetchResponse(p *peer, r *FetchResponse) {
 	default:
 		c.forgetLossIfRestored(r)
 		c.appendFetched(p, r)
+		c.maybePipelineLog(p, r)
 	}
 	c.markLeaderAlive()
 }
@@ -61,26 +64,39 @@ func (c *Core) truncateDiverged(end EpochEnd) {
 // error, because a delayed response may arrive after the response of a newer leader (KAFKA-18723,
 // KAFKA-18838).
 func (c *Core) appendFetched(p *peer, r *FetchResponse) {
-	for i := range r.Batches {
-		b := &r.Batches[i]
-		if b.Base != c.log.End || b.Last < b.Base || b.Epoch > c.epoch || b.Epoch < c.log.LastEpoch() {
-			r.HasInvalidData = true
-			break
-		}
-		c.log.append(b)
-		c.voterHistory.add(b.Control)
-		c.effects.Disk = append(c.effects.Disk, Append{*b})
+	if !c.appendContinuation(r.Batches) {
+		r.HasInvalidData = true
 	}
 	if r.HasInvalidData {
 		c.info("ignoring records from node %d that are corrupt or do not continue the log at offset %d", p.id, c.log.End)
 		c.backOff(p)
 	}
-	if r.HighWatermark != NoOffset {
-		c.hw = max(c.hw, min(c.log.End, r.HighWatermark))
-		c.recordFirstHW(r.HighWatermark)
-		if c.hw >= r.HighWatermark {
-			c.caughtUpAt = p.sentAt
+	c.followHighWatermark(r.HighWatermark, p.sentAt)
+}
+
+// appendContinuation appends batches for as long as they continue the log, and reports whether all did.
+func (c *Core) appendContinuation(batches []Batch) bool {
+	for i := range batches {
+		b := &batches[i]
+		if b.Base != c.log.End || b.Last < b.Base || b.Epoch > c.epoch || b.Epoch < c.log.LastEpoch() {
+			return false
 		}
-		c.warnIfStaticVotersDiffer()
+		c.log.append(b)
+		c.voterHistory.add(b.Control)
+		c.effects.Disk = append(c.effects.Disk, Append{*b})
 	}
+	return true
+}
+
+// followHighWatermark takes the leader's high watermark from the response to a Fetch that was sent at sentAt.
+func (c *Core) followHighWatermark(hw Offset, sentAt time.Time) {
+	if hw == NoOffset {
+		return
+	}
+	c.hw = max(c.hw, min(c.log.End, hw))
+	c.recordFirstHW(hw)
+	if c.hw >= hw && sentAt.After(c.caughtUpAt) {
+		c.caughtUpAt = sentAt
+	}
+	c.warnIfStaticVotersDiffer()
 }

@@ -76,9 +76,16 @@ func (c *Core) onSnapshotResponse(p *peer, r *FetchSnapshotResponse) {
 		c.backOff(p)
 		return
 	}
-	c.effects.Disk = append(c.effects.Disk, WriteSnapshotChunk{ID: d.id, Position: d.position, Data: r.Data})
-	d.position += int64(len(r.Data))
-	if d.position == r.Size {
+	c.writeSnapshotChunk(r.Data, r.Size)
+	c.maybePipelineSnapshot(p, r.Size)
+}
+
+// writeSnapshotChunk extends the download, and has it installed once it has the snapshot's size.
+func (c *Core) writeSnapshotChunk(data []byte, size int64) {
+	d := c.download
+	c.effects.Disk = append(c.effects.Disk, WriteSnapshotChunk{ID: d.id, Position: d.position, Data: data})
+	d.position += int64(len(data))
+	if d.position == size {
 		d.complete = true
 		c.effects.Disk = append(c.effects.Disk, InstallSnapshot{d.id})
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// peer tracks the requests to one node. At most one is in flight, and a failure is followed by a backoff. All
-// peers are forgotten at every change of state.
+// peer tracks the requests to one node. At most one is in flight, apart from a pipeline's, and a failure is
+// followed by a backoff. All peers are forgotten at every change of state.
 type peer struct {
 	id        ID
 	endpoint  Endpoint

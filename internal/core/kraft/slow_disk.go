@@ -46,6 +46,9 @@ func (c *Core) onDiskWaited(waited time.Duration) {
 			postpone(&p.busyUntil, waited)
 		}
 	}
+	if c.pipeline != nil {
+		c.pipeline.postponeTimers(waited)
+	}
 	allWrites := waited + min(electionWrites*waited, maxElectionExtension)
 	switch {
 	case c.role == Follower:

@@ -39,6 +39,7 @@ func (c *Core) transitionTo(to Role, reason string) {
 	c.inFlightFetchID, c.membership, c.leaderSuspected = 0, membership{},
 		c.leaderSuspected && to == Prospective
 	c.peers, c.leaderUnreachable, c.fetchedFromLeader = map[ID]*peer{}, false, false
+	c.pipeline = nil
 	c.abortSnapshotDownload()
 }
 
@@ -187,6 +188,9 @@ func (c *Core) pollFollower() {
 		c.fetchFromLeader()
 		c.pollMembership()
 		return
+	}
+	if c.pipeline != nil {
+		c.abortPipeline()
 	}
 	if c.mayCampaign() {
 		c.becomeProspective("the leader has resigned or stopped answering")

@@ -113,12 +113,14 @@ type InjectedBug uint8
 
 // These are the bugs that can be injected. Only the simulation's own test sets one.
 const (
-	NoBug                     InjectedBug = iota
-	BugCommitOldEpochs                    // A leader commits records of earlier epochs (Raft's figure 8).
-	BugForgetVote                         // A voter votes more than once in an epoch.
-	BugFetchBeforeSync                    // A follower acknowledges records that it has not synced.
-	BugConcurrentVoterChanges             // A voter set is appended before the previous one is committed.
-	BugFetchConfirmsRead                  // A fetch that arrives after a read counts as proof of leadership.
+	NoBug                       InjectedBug = iota
+	BugCommitOldEpochs                      // A leader commits records of earlier epochs (Raft's figure 8).
+	BugForgetVote                           // A voter votes more than once in an epoch.
+	BugFetchBeforeSync                      // A follower acknowledges records that it has not synced.
+	BugConcurrentVoterChanges               // A voter set is appended before the previous one is committed.
+	BugFetchConfirmsRead                    // A fetch that arrives after a read counts as proof of leadership.
+	BugSentCountsAsAcknowledged             // A leader commits what it has only sent into a pipeline.
+	BugChunksInArrivalOrder                 // A follower writes the chunks of a snapshot as they arrive.
 )
 
 // Config is a replica's identity and settings. All timeouts must be positive.
@@ -148,6 +150,10 @@ type Config struct {
 
 	FetchMaxBytes         int32 // The MaxBytes of this node's Fetch requests; 0 adapts it to the link.
 	FetchSnapshotMaxBytes int32 // The same for its FetchSnapshot requests, each for one chunk.
+
+	// MaxFetches bounds the requests of a pipeline, which share the bytes above. Below 2, this node runs none.
+	MaxFetches      int
+	PipelineBackoff time.Duration // How long this node makes ordinary fetches after a pipeline has failed.
 
 	// CommittedBeforeRestart is the epoch and the end offset of a batch that this node knew to be committed
 	// before it restarted, or zero. This node's log may lack that batch. Unless the field is zero, a follower

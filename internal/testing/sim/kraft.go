@@ -21,6 +21,7 @@ type KRaft struct {
 	Reconfigure  bool          // voters come and go, kraft.version is raised, and disks are replaced
 	FastFailover bool          // with refused connections, some of them from nodes that are alive
 	Library      bool          // as package raft uses it: reads, leadership transfers, delayed commit notices
+	Pipelined    bool          // followers keep several fetches in flight, and writes come in bursts
 	Faults       bool          // crashes, partitions, loss, duplicates, clock jumps
 	Time         time.Duration // how long there are faults; then the cluster must heal
 	Canary       kraft.InjectedBug
@@ -155,6 +156,9 @@ func (k *KRaft) coreConfig(id kraft.ID, voters []kraft.Voter) kraft.Config {
 	if k.Library {
 		c.CommitNoticeDelay = 5 * time.Millisecond
 	}
+	if k.Pipelined && id != 4 { // Node 4 makes only ordinary fetches, as a broker or an earlier release does.
+		c.MaxFetches, c.PipelineBackoff = 6, 200*time.Millisecond
+	}
 	if !k.Dynamic {
 		c.StaticVoters = voters
 	}
@@ -210,7 +214,11 @@ func (k *KRaft) work() {
 		})
 		n.flush()
 	}
-	k.after(k.between(20*time.Millisecond, 200*time.Millisecond), k.work)
+	pause := k.between(20*time.Millisecond, 200*time.Millisecond)
+	if k.Pipelined && k.chance(50) {
+		pause /= 20
+	}
+	k.after(pause, k.work)
 }
 
 // trouble breaks something, or mends it.

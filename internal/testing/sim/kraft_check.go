@@ -19,6 +19,8 @@ type checker struct {
 	hw      kraft.Offset             // the largest high watermark that any leader had
 	voters  []kraft.Voter            // those who committed it
 	states  map[kraft.Offset]uint64  // the machine's state at each end of a batch
+
+	pipelinedFetches, pipelinedChunks int
 }
 
 func newChecker(k *KRaft) checker {
@@ -108,6 +110,20 @@ func (c *checker) majority() {
 	}
 	if missing > allowed {
 		c.k.fail("%d of %d voters lack records below the high watermark %d on disk", missing, len(c.voters), c.hw)
+	}
+}
+
+// fetch: a voter acknowledges only what is on its disk, however many requests it has in flight.
+func (c *checker) fetch(n *kraftNode, s *kraft.Send) {
+	r, ok := s.Body.(*kraft.FetchRequest)
+	switch {
+	case !s.Pipelined:
+	case !ok:
+		c.pipelinedChunks++
+	case n.cfg.CanVote && r.Offset > n.durableEnd(r.From):
+		c.k.fail("node %d acknowledges offset %d, and has %d on disk", n.id, r.Offset, n.durableEnd(r.From))
+	default:
+		c.pipelinedFetches++
 	}
 }
 

@@ -146,6 +146,7 @@ func (n *kraftNode) step(in kraft.Input) {
 
 // Send implements quorum.Outbox.
 func (n *kraftNode) Send(s kraft.Send) {
+	n.k.check.fetch(n, &s)
 	to := n.k.nodes[s.Endpoint.Port-1]
 	boot := n.boots
 	answer := func(r kraft.Response) {
@@ -251,5 +252,9 @@ func (s *riskyStore) InstallSnapshot(id kraft.SnapshotID) error {
 	if s.fails() {
 		return errPower
 	}
-	return s.MemStore.InstallSnapshot(id)
+	err := s.MemStore.InstallSnapshot(id)
+	if err != nil { // Nothing damages bytes here, and the engine would only fetch the snapshot again.
+		s.n.k.fail("node %d has not assembled the leader's snapshot: %v", s.n.id, err)
+	}
+	return err
 }

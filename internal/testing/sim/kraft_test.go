@@ -19,6 +19,7 @@ func scenario(seed uint64) *KRaft {
 	return &KRaft{
 		Seed: seed, Voters: []int{1, 3, 3, 5, 3, 2}[seed%6], Observers: int(seed/6) % 3, Dynamic: seed/2%2 == 1,
 		Reconfigure: seed%5 < 3, FastFailover: seed%7 < 4, Library: seed%11 < 5, Faults: true, Time: 40 * time.Second,
+		Pipelined: seed%13 < 8,
 	}
 }
 
@@ -27,15 +28,24 @@ func TestKRaft(t *testing.T) {
 		run(t, *seedFlag)
 		return
 	}
+	fetches, chunks := 0, 0
 	for seed := uint64(1); seed <= *seedsFlag; seed++ {
-		run(t, seed)
+		k := run(t, seed)
+		fetches += k.check.pipelinedFetches
+		chunks += k.check.pipelinedChunks
+	}
+	t.Logf("pipelines made %d requests for the log, and %d for snapshots", fetches, chunks)
+	if *seedsFlag >= 60 && min(fetches, chunks) == 0 {
+		t.Error("a kind of pipeline never ran")
 	}
 }
 
-func run(t *testing.T, seed uint64) {
-	if err := scenario(seed).Run(); err != nil {
+func run(t *testing.T, seed uint64) *KRaft {
+	k := scenario(seed)
+	if err := k.Run(); err != nil {
 		t.Fatalf("%v\nrepeat: go test ./internal/testing/sim -run TestKRaft -sim.seed=%d", err, seed)
 	}
+	return k
 }
 
 // TestSameSeedSameRun: what a failure prints must be enough to repeat it.
@@ -61,6 +71,8 @@ func TestCanary(t *testing.T) {
 		"an old epoch's records count as a majority's": kraft.BugCommitOldEpochs,
 		"two changes of the voters overlap":            kraft.BugConcurrentVoterChanges,
 		"a delayed fetch confirms a read":              kraft.BugFetchConfirmsRead,
+		"what a pipeline was sent counts as stored":    kraft.BugSentCountsAsAcknowledged,
+		"chunks are written in the order of arrival":   kraft.BugChunksInArrivalOrder,
 	} {
 		t.Run(name, func(t *testing.T) {
 			for seed := uint64(1); seed <= 300; seed++ {

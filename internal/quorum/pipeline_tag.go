@@ -1,0 +1,57 @@
+package quorum
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/kraft"
+)
+
+// pipelineTag is a tagged field of the quorum's Fetch, which Apache Kafka and earlier releases ignore. In a
+// request it holds the pipeline's id (int64) and width (int16). In a response it holds the offset of the read
+// and the microseconds for which the request was parked (both int64). A shorter value counts as absent, and
+// further bytes are ignored.
+const pipelineTag = 0x4b09
+
+func setPipelineRequest(tags *kmsg.Tags, p *kraft.PipelineRequest) {
+	if p != nil {
+		value := kbin.AppendInt64(make([]byte, 0, 10), int64(p.ID))
+		tags.Set(pipelineTag, kbin.AppendInt16(value, int16(p.Width)))
+	}
+}
+
+func setPipelineResponse(tags *kmsg.Tags, p *kraft.PipelineResponse) {
+	if p != nil {
+		value := kbin.AppendInt64(make([]byte, 0, 16), int64(p.From))
+		tags.Set(pipelineTag, kbin.AppendInt64(value, p.Parked.Microseconds()))
+	}
+}
+
+func decodePipelineRequest(tags *kmsg.Tags) *kraft.PipelineRequest {
+	r := pipelineTagReader(tags)
+	id, width := r.Int64(), r.Int16()
+	if !r.Ok() {
+		return nil
+	}
+	return &kraft.PipelineRequest{ID: uint64(id), Width: int(width)}
+}
+
+func decodePipelineResponse(tags *kmsg.Tags) *kraft.PipelineResponse {
+	r := pipelineTagReader(tags)
+	from, parked := r.Int64(), r.Int64()
+	if !r.Ok() {
+		return nil
+	}
+	return &kraft.PipelineResponse{From: kraft.Offset(from), Parked: time.Duration(parked) * time.Microsecond}
+}
+
+func pipelineTagReader(tags *kmsg.Tags) (r kbin.Reader) {
+	tags.Each(func(tag uint32, value []byte) {
+		if tag == pipelineTag {
+			r.Src = value
+		}
+	})
+	return r
+}
