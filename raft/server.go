@@ -27,8 +27,6 @@ const (
 	maxConnections = 2048
 	// firstRequestTimeout closes a connection that never sends a request.
 	firstRequestTimeout = 30 * time.Second
-	// maxKeptBuffer is the largest response buffer that a connection keeps.
-	maxKeptBuffer = 128 << 10
 )
 
 // server answers the other members, with a goroutine for each connection and one request at a time on it.
@@ -38,6 +36,7 @@ type server struct {
 	ctx      context.Context
 	cancel   context.CancelFunc
 	tasks    sync.WaitGroup
+	frames   sync.Pool // buffers for responses
 
 	connections, calls atomic.Int32
 	lastWarning        atomic.Int64 // Unix seconds
@@ -101,7 +100,6 @@ func (s *server) serve(conn net.Conn) error {
 	in := bufio.NewReader(conn)
 	answers := make(chan kmsg.Response, 1)
 	reply := func(r kmsg.Response) { answers <- r }
-	var out []byte
 	for first := true; ; first = false {
 		req, correlationID, err := readRequest(in)
 		if err != nil {
@@ -116,17 +114,25 @@ func (s *server) serve(conn net.Conn) error {
 		select {
 		case resp := <-answers:
 			resp.SetVersion(req.GetVersion())
-			out = appendResponse(out[:0], correlationID, resp)
+			err = s.writeResponse(conn, correlationID, resp)
 		case <-s.ctx.Done():
 			return ErrClosed
 		}
-		if _, err := conn.Write(out); err != nil {
+		if err != nil {
 			return err
 		}
-		if cap(out) > maxKeptBuffer {
-			out = nil
-		}
 	}
+}
+
+func (s *server) writeResponse(conn net.Conn, correlationID int32, resp kmsg.Response) error {
+	frame, ok := s.frames.Get().(*[]byte)
+	if !ok {
+		frame = new([]byte)
+	}
+	defer s.frames.Put(frame)
+	*frame = appendResponse((*frame)[:0], correlationID, resp)
+	_, err := conn.Write(*frame)
+	return err
 }
 
 func (s *server) handle(req kmsg.Request, reply func(kmsg.Response)) error {

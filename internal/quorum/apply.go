@@ -175,11 +175,11 @@ func (e *Engine) scanSnapshot(id kraft.SnapshotID, yield func([]byte) bool) (sna
 		return snapshotHeader{}, err
 	}
 	defer f.Close()
-	return readSnapshot(f, id, yield)
+	return streamSnapshot(f, id, yield)
 }
 
-// restoreSnapshot loads a snapshot into the machine, which must see nothing of a corrupt one. So h comes from
-// verifySnapshot.
+// restoreSnapshot loads a snapshot into the machine, which must see nothing of a corrupt one. So the caller
+// has verified it.
 func (e *Engine) restoreSnapshot(h snapshotHeader) error {
 	id := h.id
 	s, err := openRecords(e.store, id)
@@ -187,6 +187,9 @@ func (e *Engine) restoreSnapshot(h snapshotHeader) error {
 		return err
 	}
 	s.Time = h.lastAppendTime
+	if e.async != nil {
+		s.Records = func(yield func([]byte) bool) { _, s.Err = streamSnapshot(s.file, h.id, yield) }
+	}
 	e.machine.Restore(s)
 	e.applied, e.lastEpoch, e.lastAppendTime = id.Offset, id.Epoch, h.lastAppendTime
 	e.bytesSinceSnapshot, e.lastSnapshotAt, e.tickNeeded = 0, e.now, true

@@ -53,6 +53,8 @@ func (s *diskStore) writeChunk(id kraft.SnapshotID, position int64, data []byte)
 		s.download = snapshotDownload{id, f, name}
 	}
 	_, err := s.download.file.WriteAt(data, position)
+	// The disk works while the next chunks arrive, so that little is left for the final sync.
+	vfs.StartWriteback(s.download.file, position, position+int64(len(data)))
 	return err
 }
 
@@ -83,7 +85,7 @@ func (s *diskStore) InstallSnapshot(id kraft.SnapshotID) error {
 	if err != nil {
 		return err
 	}
-	if _, err := readSnapshot(&diskSnapshotFile{p.file, st.Size()}, id, ignoreRecord); err != nil {
+	if _, err := streamSnapshot(&diskSnapshotFile{p.file, st.Size()}, id, ignoreRecord); err != nil {
 		s.removeDownload()
 		return err
 	}

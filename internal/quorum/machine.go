@@ -41,7 +41,7 @@ type Machine interface {
 }
 
 // AsyncMachine is a Machine that queues batches and applies them on a goroutine of its own. It may read
-// a Snapshot after Restore has returned, and must check its Err and close it.
+// a Snapshot after Restore has returned, and must check its Err and close it. It must not keep its records.
 type AsyncMachine interface {
 	Machine
 	// Backlogged reports that the queue is full. Committed batches then wait in the log while replication and

@@ -102,7 +102,7 @@ func loadSnapshotControls(s Store, out *kraft.DiskState) error {
 		return err
 	}
 	defer f.Close()
-	h, err := readSnapshot(f, id, ignoreRecord)
+	h, err := streamSnapshot(f, id, ignoreRecord)
 	out.Control = append(h.controls(), out.Control...)
 	return err
 }
@@ -220,7 +220,7 @@ func (s *MemStore) DiscardSnapshot(id kraft.SnapshotID) error { delete(s.downloa
 func (s *MemStore) InstallSnapshot(id kraft.SnapshotID) error {
 	data := s.downloads[id]
 	delete(s.downloads, id)
-	if _, err := readSnapshot(memSnapshotFile{bytes.NewReader(data)}, id, ignoreRecord); err != nil {
+	if _, err := streamSnapshot(memSnapshotFile{bytes.NewReader(data)}, id, ignoreRecord); err != nil {
 		return err
 	}
 	s.snapshots[id] = data

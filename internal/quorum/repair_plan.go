@@ -84,7 +84,7 @@ func (r *Repair) chooseSnapshot() error {
 		if err != nil {
 			return err
 		}
-		h, err := readSnapshot(f, id, ignoreRecord)
+		h, err := streamSnapshot(f, id, ignoreRecord)
 		f.Close()
 		if r.voters == nil {
 			r.voters = h.voters

@@ -1,7 +1,6 @@
 package quorum
 
 import (
-	"bufio"
 	"cmp"
 	"fmt"
 	"io"
@@ -123,54 +122,19 @@ func (e *Engine) readVerifiedChunk(b *kraft.FetchSnapshotResponse) (kerr.Code, e
 	case b.Position >= b.Size:
 		return kerr.PositionOutOfRange, nil
 	}
-	if e.served.id != b.ID || e.served.position > b.Position {
+	if e.served.id != b.ID {
 		e.served = snapshotCursor{id: b.ID}
 	}
 	end := min(b.Position+int64(b.MaxBytes), b.Size)
-	if err := e.served.verify(f, b.Position, end); err != nil {
-		return kerr.None, err
-	}
 	data := make([]byte, end-b.Position)
 	if _, err := f.ReadAt(data, b.Position); err != nil {
 		return kerr.None, err
 	}
+	if err := e.served.verify(f, b.Position, data); err != nil {
+		return kerr.None, err
+	}
 	b.Data, e.snapshotServedAt = data, e.now
 	return kerr.None, nil
-}
-
-// snapshotCursor is the batch in which the last served chunk ended. A snapshot is verified chunk by chunk,
-// because reading a large one at once would silence the leader for longer than an election timeout.
-type snapshotCursor struct {
-	id         kraft.SnapshotID
-	position   int64
-	offset     kraft.Offset
-	unreadable bool // The snapshot is about to be replaced.
-}
-
-// verify checks the batches that overlap the bytes from start to end. The cursor must not be after start.
-func (c *snapshotCursor) verify(f SnapshotFile, start, end int64) error {
-	for c.position < end {
-		header := make(batch.View, batch.HeaderSize)
-		if _, err := f.ReadAt(header, c.position); err != nil {
-			return corruptIfShort(err)
-		}
-		size := int64(header.Size())
-		next := c.position + size
-		lacksFooter := next == f.Size() && (c.position == 0 || !header.Control())
-		if size < batch.HeaderSize || header.BaseOffset() != c.offset || lacksFooter {
-			return fmt.Errorf("%w at position %d", batch.ErrCorrupt, c.position)
-		}
-		if next > start {
-			if _, err := nextBatch(bufio.NewReader(io.NewSectionReader(f, c.position, size))); err != nil {
-				return err
-			}
-		}
-		if next > end {
-			break
-		}
-		c.position, c.offset = next, header.LastOffset()+1
-	}
-	return nil
 }
 
 // reportUnreadable schedules a snapshot in place of what could not be read, unless the cause is a shortage.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"slices"
 
 	"github.com/kalda/kalda/internal/core/kraft"
 	"github.com/kalda/kalda/internal/format/batch"
@@ -105,48 +106,33 @@ func (b *snapshotBatchWriter) flush(control bool) {
 // reading by returning false.
 func readSnapshot(f SnapshotFile, id kraft.SnapshotID, onRecord func([]byte) bool) (snapshotHeader, error) {
 	r := snapshotReader{header: snapshotHeader{id: id}, onRecord: onRecord}
-	in := bufio.NewReaderSize(io.NewSectionReader(f, 0, f.Size()), 64<<10)
-	for {
-		v, err := nextBatch(in)
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err == nil {
-			err = r.readBatch(v)
-		}
-		if errors.Is(err, errStopped) {
-			return r.header, nil
-		}
-		if err != nil {
-			return r.header, fmt.Errorf("%w %v: %w", errBadSnapshot, id, err)
-		}
-	}
-	if !r.sawFooter {
-		return r.header, fmt.Errorf("%w %v: %w: the footer is missing", errBadSnapshot, id, batch.ErrCorrupt)
-	}
-	return r.header, nil
+	return r.read(f)
 }
 
-// ignoreRecord is the callback for a readSnapshot that only verifies.
+// streamSnapshot is like readSnapshot, but a record is valid only until onRecord returns. That saves
+// allocating as many bytes as the snapshot has.
+func streamSnapshot(f SnapshotFile, id kraft.SnapshotID, onRecord func([]byte) bool) (snapshotHeader, error) {
+	r := snapshotReader{header: snapshotHeader{id: id}, onRecord: onRecord, reuseBuffer: true}
+	return r.read(f)
+}
+
+// ignoreRecord is the callback for a streamSnapshot that only verifies.
 func ignoreRecord([]byte) bool { return true }
 
 var errStopped = errors.New("stopped")
 
-// nextBatch reads one batch into a new buffer and verifies its checksum.
-func nextBatch(in *bufio.Reader) (batch.View, error) {
-	head, err := in.Peek(batch.LogOverhead)
-	if err == io.EOF && len(head) == 0 {
-		return nil, io.EOF
-	}
-	if err != nil {
+// readBatchAt reads one batch, into buffer if that has room, and verifies its checksum.
+func readBatchAt(f SnapshotFile, position int64, buffer []byte) (batch.View, error) {
+	head := make([]byte, batch.LogOverhead)
+	if _, err := f.ReadAt(head, position); err != nil {
 		return nil, corruptIfShort(err)
 	}
 	size := batch.View(head).Size()
 	if size < batch.HeaderSize || size > maxSnapshotBatchBytes {
 		return nil, fmt.Errorf("%w: invalid batch length of %d bytes", batch.ErrCorrupt, size)
 	}
-	b := make([]byte, size)
-	if _, err := io.ReadFull(in, b); err != nil {
+	b := slices.Grow(buffer[:0], size)[:size]
+	if n, err := f.ReadAt(b, position); n < size {
 		return nil, corruptIfShort(err)
 	}
 	return b, batch.Verify(b)
@@ -161,10 +147,36 @@ func corruptIfShort(err error) error {
 }
 
 type snapshotReader struct {
-	header    snapshotHeader
-	next      kraft.Offset
-	sawFooter bool
-	onRecord  func([]byte) bool
+	header      snapshotHeader
+	next        kraft.Offset
+	sawFooter   bool
+	onRecord    func([]byte) bool
+	reuseBuffer bool
+}
+
+func (s *snapshotReader) read(f SnapshotFile) (snapshotHeader, error) {
+	id := s.header.id
+	var buffer []byte
+	for position := int64(0); position < f.Size(); {
+		v, err := readBatchAt(f, position, buffer)
+		position += int64(len(v))
+		if s.reuseBuffer {
+			buffer = v
+		}
+		if err == nil {
+			err = s.readBatch(v)
+		}
+		if errors.Is(err, errStopped) {
+			return s.header, nil
+		}
+		if err != nil {
+			return s.header, fmt.Errorf("%w %v: %w", errBadSnapshot, id, err)
+		}
+	}
+	if !s.sawFooter {
+		return s.header, fmt.Errorf("%w %v: %w: the footer is missing", errBadSnapshot, id, batch.ErrCorrupt)
+	}
+	return s.header, nil
 }
 
 func (s *snapshotReader) readBatch(v batch.View) error {

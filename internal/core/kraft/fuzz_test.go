@@ -18,7 +18,7 @@ func FuzzStep(f *testing.F) {
 		cfg := Config{
 			Self: Key{ID: 1}, CanVote: true, Listener: "C", Endpoints: at(1), ElectionTimeout: time.Second,
 			ElectionBackoffMax: time.Second, FetchTimeout: time.Second, FetchWait: time.Second, RequestTimeout: time.Second,
-			RetryBackoff: time.Millisecond, FetchMaxBytes: 100, FetchSnapshotMaxBytes: 100,
+			RetryBackoff: time.Millisecond, FetchMaxBytes: 100, FetchSnapshotMaxBytes: 100, MaxFetches: 4,
 		}
 		for id := ID(1); id <= 3; id++ {
 			cfg.StaticVoters = append(cfg.StaticVoters, Voter{ReplicaKey: Key{ID: id}, Endpoints: at(id)})
@@ -27,6 +27,9 @@ func FuzzStep(f *testing.F) {
 		c, err := New(cfg, DiskState{Election: Election{Leader: NoID, Voted: Key{ID: NoID}}}, now)
 		if err != nil {
 			t.Fatal(err)
+		}
+		for range c.roundTrips.samples {
+			c.roundTrips.add(time.Second)
 		}
 		var tags []uint64
 		for len(r.b) > 0 {
@@ -101,7 +104,8 @@ func (r *fuzzReader) input(tags []uint64) Input {
 	case 3:
 		in.Body = &FetchRequest{
 			From: k(), Epoch: Epoch(r.intN(6)), Offset: Offset(r.intN(9)), LastEpoch: Epoch(r.intN(6)),
-			MaxWait: time.Duration(r.intN(2)) * time.Second,
+			MaxWait:  time.Duration(r.intN(2)) * time.Second,
+			Pipeline: &PipelineRequest{ID: uint64(r.intN(3)), Width: r.intN(9) - 1},
 		}
 	case 4:
 		in.Body = &FetchSnapshotRequest{From: k(), Epoch: Epoch(r.intN(6)), ID: SnapshotID{Offset(r.intN(4)), Epoch(r.intN(4))}}
@@ -141,6 +145,7 @@ func (r *fuzzReader) response() Response {
 		f.Snapshot = &SnapshotID{Offset(r.intN(9)), Epoch(r.intN(4))}
 	default:
 		o := Offset(r.intN(9))
+		f.Pipeline = &PipelineResponse{From: o - Offset(r.intN(2))}
 		f.Batches = []Batch{{Base: o, Last: o + Offset(r.intN(2)), Epoch: Epoch(r.intN(6))}}
 	}
 	return f

@@ -18,6 +18,8 @@ const (
 	roundTripPerFetch = time.Millisecond
 	// minPipelineWidth leaves a request at the leader while the response to another is on its way.
 	minPipelineWidth = 2
+	// After so many fetch timeouts without a record, a pipeline ends and frees its connections.
+	idleFetchTimeouts = 5
 )
 
 // logPipeline holds the responses that are not yet replaced by a new request. That request has to wait until
@@ -28,6 +30,7 @@ type logPipeline struct {
 	unsynced     []Offset     // The end offsets of the responses that are being synced.
 	acknowledged Offset       // The offset of the latest request.
 	leaderHW     Offset       // The highest high watermark in any response.
+	appendedAt   time.Time    // When a response last had records.
 }
 
 type earlyFetch struct {
@@ -56,13 +59,15 @@ func (c *Core) maybePipelineLog(from *peer, r *FetchResponse) {
 		return
 	}
 	c.roundTrips.add(c.now.Sub(from.sentAt) - r.Pipeline.Parked)
-	worthwhile := len(r.Batches) > 0 && c.roundTrips.shortest() >= distantRoundTrip
+	recordsWaited := len(r.Batches) > 0 && r.Pipeline.Parked < roundTripPerFetch
+	worthwhile := recordsWaited && c.roundTrips.shortest() >= distantRoundTrip
 	healthy := from.id == c.leader && !r.HasInvalidData && c.lost == EpochEnd{}
 	if !worthwhile || !healthy || !c.mayStartPipeline() {
 		return
 	}
+	c.info("pipelining fetches of the log, because a round trip to the leader takes %v", c.roundTrips.shortest())
 	c.startPipeline(&pipeline{width: minPipelineWidth, log: &logPipeline{
-		id: max(c.rng.Uint64(), 1), acknowledged: c.syncedEnd, leaderHW: r.HighWatermark,
+		id: max(c.rng.Uint64(), 1), acknowledged: c.syncedEnd, leaderHW: r.HighWatermark, appendedAt: c.now,
 		// The leader begins at the first request's offset, so all requests wait for the sync.
 		unsynced: slices.Repeat([]Offset{c.log.End}, minPipelineWidth),
 	}})
@@ -86,7 +91,7 @@ func (c *Core) fillLogPipeline() {
 	}
 }
 
-// onPipelinedFetch reports whether the pipeline can go on.
+// onPipelinedFetch reports whether the response was usable.
 func (c *Core) onPipelinedFetch(request pipelinedRequest, r *FetchResponse) bool {
 	if r.Pipeline == nil || r.Diverging != nil || r.Snapshot != nil || r.HasInvalidData {
 		return false
@@ -108,7 +113,11 @@ func (c *Core) onPipelinedFetch(request pipelinedRequest, r *FetchResponse) bool
 		}
 		l.early = slices.Delete(l.early, 0, 1)
 	}
-	return c.roundTrips.shortest() >= distantRoundTrip/2
+	idle := c.now.Sub(l.appendedAt) >= idleFetchTimeouts*c.cfg.FetchTimeout
+	if idle || c.roundTrips.shortest() < distantRoundTrip/2 {
+		c.pipeline = nil
+	}
+	return true
 }
 
 // adaptWidth adds a request for each that has brought records, and removes each that the leader did not need.
@@ -135,6 +144,7 @@ func (c *Core) appendPipelined(r earlyFetch) bool {
 	}
 	if len(batches) > 0 {
 		l.unsynced = append(l.unsynced, c.log.End)
+		l.appendedAt = c.now
 		c.pipeline.stallAt = c.now.Add(c.cfg.FetchWait)
 	}
 	c.followHighWatermark(l.leaderHW, r.sentAt)

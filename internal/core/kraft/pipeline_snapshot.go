@@ -20,6 +20,7 @@ func (c *Core) maybePipelineSnapshot(from *peer, size int64) {
 	if c.download.complete || !c.mayStartPipeline() || c.now.Sub(from.sentAt) > 2*c.promptFetch() {
 		return
 	}
+	c.info("pipelining fetches of the snapshot, which has %d bytes", size)
 	c.startPipeline(&pipeline{
 		width:    min(c.cfg.MaxFetches, maxSnapshotWidth),
 		snapshot: &snapshotPipeline{size: size, next: c.download.position, early: map[int64][]byte{}},

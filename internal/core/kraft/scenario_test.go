@@ -342,16 +342,20 @@ func (s *scenario) deliver(ids []ID) {
 		}
 		w := s.inFlight[i]
 		s.inFlight = slices.Delete(s.inFlight, i, i+1)
-		n := s.node(w.to)
-		if w.req != nil {
-			n.tag++
-			n.unanswered[n.tag] = w
-			s.step(n, IncomingRequest{RequestID: n.tag, Body: w.req.Body})
-		} else {
-			s.step(n, IncomingResponse{RequestID: w.tag, Body: w.resp})
-		}
+		s.deliverMessage(w)
 	}
 	fmt.Fprintln(&s.out, "the nodes never stop sending messages")
+}
+
+func (s *scenario) deliverMessage(w message) {
+	n := s.node(w.to)
+	if w.req != nil {
+		n.tag++
+		n.unanswered[n.tag] = w
+		s.step(n, IncomingRequest{RequestID: n.tag, Body: w.req.Body})
+	} else {
+		s.step(n, IncomingResponse{RequestID: w.tag, Body: w.resp})
+	}
 }
 
 func (s *scenario) step(n *scenarioNode, in Input) {
@@ -434,7 +438,7 @@ func (s *scenario) reply(n *scenarioNode, r Reply) {
 	switch b := r.Body.(type) {
 	case *FetchResponse:
 		for _, l := range n.batches {
-			if b.NeedsLogRead && l.Base >= b.ReadFrom {
+			if b.NeedsLogRead && l.Base >= b.ReadFrom && l.Last < b.ReadTo {
 				b.Batches = append(b.Batches, l)
 			}
 		}

@@ -1,0 +1,188 @@
+package raft
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+// The clock of these tests is virtual, so their durations count round trips and do not depend on the machine.
+const roundTrip = 20 * time.Millisecond
+
+func (c *cluster) startDistant() {
+	c.net.SetLatency(roundTrip / 2)
+	c.startLedByOne()
+}
+
+// roundTripsPerCommand has each caller propose 25 commands to member 1, with random pauses below pause.
+func (c *cluster) roundTripsPerCommand(callers int, pause time.Duration) float64 {
+	const each = 25
+	var waited atomic.Int64
+	var running sync.WaitGroup
+	for i := range callers {
+		running.Go(func() {
+			rng := rand.New(rand.NewPCG(uint64(i), 0))
+			for range each {
+				time.Sleep(time.Duration(rng.Int64N(int64(pause))))
+				began := time.Now()
+				if err := c.tryPropose(1, fmt.Sprint(i)); err != nil {
+					c.Error(err)
+					return
+				}
+				waited.Add(int64(time.Since(began)))
+			}
+		})
+	}
+	running.Wait()
+	return float64(waited.Load()) / float64(callers*each) / float64(roundTrip)
+}
+
+// keepLoadOn proposes a command every 2 ms, until the returned function is called.
+func (c *cluster) keepLoadOn(id int) (stop func()) {
+	var stopped atomic.Bool
+	var running sync.WaitGroup
+	n, ctx := c.nodes[id], c.within(time.Minute)
+	running.Go(func() {
+		for ; !stopped.Load(); time.Sleep(2 * time.Millisecond) {
+			running.Go(func() { n.Propose(ctx, []byte("x")) })
+		}
+	})
+	return func() {
+		stopped.Store(true)
+		running.Wait()
+	}
+}
+
+func TestADistantCommitTakesOneRoundTrip(t *testing.T) {
+	for _, callers := range []int{1, 3, 100} {
+		for _, pause := range []time.Duration{50 * time.Microsecond, 2 * roundTrip} {
+			withCluster(t, 3, func(c *cluster) {
+				c.startDistant()
+				c.roundTripsPerCommand(callers, pause)
+				got := c.roundTripsPerCommand(callers, pause)
+				c.Logf("%d callers, pauses of up to %v: %.3f round trips", callers, pause, got)
+				if got > 1.15 {
+					c.Error("commands wait for a fetch")
+				}
+				c.expect(2, c.read(1)...)
+			})
+		}
+	}
+}
+
+func TestNearMembersUseOneConnection(t *testing.T) {
+	withCluster(t, 3, func(c *cluster) {
+		c.startLedByOne()
+		before := c.net.Connections(host(2), host(1))
+		c.roundTripsPerCommand(20, roundTrip)
+		if after := c.net.Connections(host(2), host(1)); after != before {
+			c.Errorf("%d connections became %d", before, after)
+		}
+	})
+}
+
+func TestAPipelineSurvivesFaultsWithoutAnElection(t *testing.T) {
+	for name, fault := range map[string]func(*cluster){
+		"reset":      func(c *cluster) { c.net.Reset(host(1), host(2)); c.net.Reset(host(1), host(3)) },
+		"slow syncs": func(c *cluster) { c.delaySyncs(2*time.Second, 2, 3) },
+		"longer way": func(c *cluster) { c.net.SetLatency(150 * time.Millisecond) },
+		"short way":  func(c *cluster) { c.net.SetLatency(200 * time.Microsecond) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withCluster(t, 3, func(c *cluster) {
+				c.startDistant()
+				term, stop := c.nodes[1].Status().Term, c.keepLoadOn(1)
+				time.Sleep(time.Second)
+				fault(c)
+				time.Sleep(2 * time.Second)
+				stop()
+				c.delaySyncs(0, 2, 3)
+				c.expect(2, c.read(1)...)
+				if now := c.nodes[2].Status().Term; now != term {
+					c.Errorf("the term rose from %d to %d", term, now)
+				}
+			})
+		})
+	}
+}
+
+func TestADistantMemberBecomesAVoterUnderLoad(t *testing.T) {
+	withCluster(t, 3, func(c *cluster) {
+		c.startDistant()
+		defer c.keepLoadOn(1)()
+		c.config.Peers = append(c.config.Peers, member(4))
+		c.start(4)
+		time.Sleep(3 * time.Second)
+		c.must(c.nodes[1].AddVoter(c.within(time.Second), member(4)))
+		c.must(c.nodes[1].TransferLeadership(c.within(time.Second), 4))
+	})
+}
+
+// padSnapshots adds size bytes to each snapshot, which Restore verifies.
+func (c *cluster) padSnapshots(size int) {
+	padding := make([]byte, size)
+	rand.NewChaCha8([32]byte{}).Read(padding)
+	c.config.SnapshotBytes = 20_000
+	c.template.onWrite = func(w io.Writer) error {
+		_, err := w.Write(padding)
+		return err
+	}
+	c.template.onRestore = func(r io.Reader) error {
+		if got, _ := io.ReadAll(r); !bytes.Equal(got, padding) {
+			return errors.New("the snapshot differs")
+		}
+		return nil
+	}
+}
+
+// limitedListener leaves further connections in the backlog while its slots are taken.
+type limitedListener struct {
+	net.Listener
+	slots chan struct{}
+}
+
+type limitedConn struct {
+	net.Conn
+	release func()
+}
+
+func (l limitedListener) Accept() (net.Conn, error) {
+	l.slots <- struct{}{}
+	conn, err := l.Listener.Accept()
+	return limitedConn{conn, sync.OnceFunc(func() { <-l.slots })}, err
+}
+
+func (c limitedConn) Close() error {
+	c.release()
+	return c.Conn.Close()
+}
+
+func TestADistantLeaderNeedNotAcceptMoreConnections(t *testing.T) {
+	for _, limit := range []int{2, 100} {
+		withCluster(t, 1, func(c *cluster) {
+			c.net.SetLatency(roundTrip / 2)
+			c.padSnapshots(6 << 20)
+			l, err := c.net.Host(host(1)).Listen(member(1).Addr)
+			c.must(err)
+			c.config.Listener = limitedListener{l, make(chan struct{}, limit)}
+			c.start(1)
+			c.propose(1, string(make([]byte, c.config.SnapshotBytes)))
+			c.config.Listener, c.config.Peers = nil, append(c.config.Peers, member(2))
+			c.start(2)
+			c.must(c.nodes[1].AddVoter(c.ctx(), member(2)))
+			term := c.nodes[1].Status().Term
+			c.roundTripsPerCommand(4, 20*roundTrip)
+			c.expect(2, c.read(1)...)
+			if now := c.nodes[2].Status().Term; now != term || c.states[2].restores != 1 {
+				c.Errorf("limit %d: term %d became %d, with %d restores", limit, term, now, c.states[2].restores)
+			}
+		})
+	}
+}
