@@ -165,7 +165,8 @@ func (c limitedConn) Close() error {
 }
 
 func TestADistantLeaderNeedNotAcceptMoreConnections(t *testing.T) {
-	for _, limit := range []int{2, 100} {
+	// Without a pipeline, a new member needs three: to find the leader, to fetch, and to forward calls.
+	for _, limit := range []int{3, 100} {
 		withCluster(t, 1, func(c *cluster) {
 			c.net.SetLatency(roundTrip / 2)
 			c.padSnapshots(6 << 20)

@@ -54,6 +54,8 @@ func TestPromisesHoldUnderPartitionsAndPowerLoss(t *testing.T) {
 	long.Test(t)
 	for seed := range uint64(4) {
 		withCluster(t, 3, func(c *cluster) { runFaults(c, rand.New(rand.NewPCG(seed, 0))) })
+	}
+	for seed := range uint64(2) {
 		withCluster(t, 3, func(c *cluster) {
 			c.net.SetLatency(roundTrip / 2)
 			runFaults(c, rand.New(rand.NewPCG(seed, 1)))

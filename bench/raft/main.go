@@ -23,7 +23,7 @@ import (
 var (
 	duration  = flag.Duration("time", compare.DefaultDuration, "length of a run, after a fifth as much warm-up")
 	runs      = flag.Int("runs", compare.DefaultRounds, "runs for each row")
-	against   = flag.String("against", "hashicorp", "the other library: hashicorp or hashicorp-tuned")
+	against   = flag.String("against", "hashicorp-tuned", "the other library: hashicorp or hashicorp-tuned")
 	parent    = flag.String("dir", ".", "where to put the logs; it should be a real disk")
 	only      = flag.String("only", "", "make one run, of kalda, hashicorp or hashicorp-tuned, and print JSON")
 	proposers = flag.Int("proposers", 256, "proposers of that run; 0 copies a snapshot instead")

@@ -24,7 +24,7 @@ type row struct {
 
 func parseRows(names []string) (rows []row, _ error) {
 	if len(names) == 0 {
-		names = []string{"proposers-1", "proposers-256"}
+		names = []string{"rtt20-proposers-256", "rtt20-snapshot", "proposers-256", "proposers-1"}
 	}
 	for _, name := range names {
 		conditions, load, delayed := slow.CutPrefix(name)

@@ -23,6 +23,8 @@ var recoveryPaths = map[string]string{
 	"log directory offline":          "log directory is offline",
 	"broker fenced":                  "fencing a broker",
 	"controller deposed":             "no longer the active controller",
+	"metadata log pipelined":         "pipelining fetches of the log",
+	"metadata snapshot pipelined":    "pipelining fetches of the snapshot",
 	"segment copied":                 "copied a segment to remote storage",
 	"copy failed":                    "copying a segment to remote storage failed",
 	"remote read failed":             "reading a remote segment failed",

@@ -52,6 +52,7 @@ func generate(seed uint64, use always) Schedule {
 	}
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0))}
 	g.chooseCluster(use.tiering)
+	g.chooseDistance(seed)
 	g.chooseSwarm()
 	tiered := g.chooseTiering(seed, use.tiering)
 	storage := !use.balancer && g.chooseStorageFaults(seed, use.storage)

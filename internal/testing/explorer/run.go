@@ -57,6 +57,9 @@ func Run(t *testing.T, s Schedule, done func(Result)) {
 		r := newRun(ctx, t, source, c, h)
 		defer r.awaitGoroutines()
 		defer h.endRun()
+		if s.Cluster.Number("distant") > 0 {
+			c.Net.SetLatency(distantLatency)
+		}
 		r.setUp()
 		finish, collect := r.finish, h.result
 		if destination.Cluster != nil {
@@ -202,6 +205,9 @@ func clusterConfig(s Step, h *history) clustertest.Config {
 	if linger := s.Duration("linger"); linger > 0 {
 		config.Properties = append(config.Properties,
 			fmt.Sprint("group.coordinator.append.linger.ms=", linger.Milliseconds()))
+	}
+	if s.Number("distant") > 0 {
+		config.Properties = append(config.Properties, distantProperties...)
 	}
 	if s.Number("tiered") > 0 {
 		config.Properties = append(config.Properties, tieringProperties...)

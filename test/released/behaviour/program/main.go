@@ -18,11 +18,12 @@ import (
 
 var commands = map[string]func(ctx context.Context, args []string){
 	"embed": useEmbed, "raft": useRaft, "propose": propose, "recipes": useRecipes, "put": put, "take": take, "fill": fill,
+	"member": runDistantMember,
 }
 
 func main() {
 	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
-		log.Fatal("usage: program embed | raft | propose COMMAND... | recipes | put QUEUE | take QUEUE | fill MIB")
+		log.Fatal("usage: program embed | raft | propose COMMAND... | member ID | recipes | put QUEUE | take QUEUE | fill MIB")
 	}
 	commands[os.Args[1]](context.Background(), os.Args[2:])
 }
