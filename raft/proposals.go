@@ -92,7 +92,7 @@ func (q *proposalQueue) add(p *proposal) (added, becameDue bool) {
 	return true, !wasDue && q.isBatchDue()
 }
 
-// isBatchDue reports whether the waiting proposals should be appended now. Beside other batches, a batch needs
+// isBatchDue reports whether the waiting proposals should be appended now. Beside others, a batch needs
 // an equal share of the proposals in flight. That spreads the batches over the round trip, without a timer.
 // Otherwise the first few proposals would use up all fetches, and the rest would wait for a whole round trip.
 func (q *proposalQueue) isBatchDue() bool {

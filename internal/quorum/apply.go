@@ -35,7 +35,7 @@ func (r *batchCache) truncate(to kraft.Offset) {
 	r.batches = slices.Clip(r.batches)
 }
 
-// batchBetween returns the log's last batch if it reaches from base to end, and otherwise nil. A follower that
+// batchBetween returns the log's last batch if it runs from base to end, and otherwise nil. A follower that
 // keeps up fetches exactly that batch.
 func (r *batchCache) batchBetween(base, end kraft.Offset) []byte {
 	if n := len(r.batches); n > 0 && r.batches[n-1].Base == base && r.batches[n-1].Last+1 == end {

@@ -27,7 +27,7 @@ func (c *Core) maybePipelineSnapshot(from *peer, size int64) {
 	})
 }
 
-// fillSnapshotPipeline divides the window among the requests. The window's limit also bounds the early chunks.
+// fillSnapshotPipeline divides the window among the requests. Its limit also bounds the early chunks.
 func (c *Core) fillSnapshotPipeline() {
 	p, s := c.pipeline, c.pipeline.snapshot
 	window := cmp.Or(c.cfg.FetchSnapshotMaxBytes, p.window.size)
