@@ -170,7 +170,7 @@ var kaldaKeys = []Key{
 	},
 	{
 		Name: "kalda.reachability.timeout.ms", Type: Long, Default: "60000", Valid: "-1..",
-		Doc: "How long /health/ready waits after a start until the other nodes can reach this one. With -1, it waits for as long as none can.",
+		Doc: "How long /health/ready waits after a start until the other nodes can reach this one. With -1, it waits for as long as none can. With 0, a leader that no follower reaches also never hands over.",
 	},
 	{
 		Name: "kalda.remote.cache.bytes", Type: Long, Default: "33554432", Valid: "4194304..",

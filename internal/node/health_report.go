@@ -145,6 +145,9 @@ func (n *Node) report() *health.Report {
 		n.reportLogDirs(r)
 		n.reportDamage(r)
 		r.FetchesFrom = n.answeringLeaders()
+		if causes := n.failedCallBacks.Load(); causes != nil {
+			r.FailedCallBacks = *causes
+		}
 		n.reportMissingTopics(r)
 	}
 	if kraft, ok := n.source.(*kraftNode); ok {

@@ -80,6 +80,8 @@ type Node struct {
 
 	unready   atomic.Pointer[string] // why the node does not serve yet or any more; nil while it does
 	reachable reachcheck.Check
+	// failedCallBacks is health.Report.FailedCallBacks.
+	failedCallBacks atomic.Pointer[map[meta.NodeID]string]
 
 	image      atomic.Pointer[meta.Image] // the newest that the source has delivered
 	verifyTxns atomic.Bool                // transaction.partition.verification.enable
@@ -278,6 +280,9 @@ func (n *Node) buildBroker() error {
 		c.RemoteStore = watchedStore{c.RemoteStore, &n.vitals}
 	}
 	c.AnswerHealth, c.PostponeFetching = n.answerAsBroker, n.postponesFetching
+	if n.cfg.Duration(setting.KaldaReachabilityTimeoutMs) != 0 {
+		c.AskToCallBack = n.askBrokersToCallBack
+	}
 	if n.broker, err = broker.New(c); err != nil {
 		return err
 	}

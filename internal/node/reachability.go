@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync"
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/reach"
@@ -55,6 +56,36 @@ func (n *Node) callers() reachcheck.Peers {
 		}
 	}
 	return peers
+}
+
+// askBrokersToCallBack finds out which of the live brokers could follow this one now.
+func (n *Node) askBrokersToCallBack(ctx context.Context) reach.Round {
+	question := healthquery.CallBack{Node: meta.NodeID(n.cfg.NodeID), Broker: true}
+	round := reach.Round{}
+	causes := map[meta.NodeID]string{}
+	var mu sync.Mutex
+	var calls sync.WaitGroup
+	for b := range n.source.newestImage().Brokers() {
+		l, known := n.brokerListener(b)
+		if !known || !b.Active() || b.ID == question.Node {
+			continue
+		}
+		calls.Go(func() {
+			answer := l.AskToCallBack(ctx, question, reach.Silent)
+			mu.Lock()
+			defer mu.Unlock()
+			round[int64(b.ID)] = answer.Outcome
+			if answer.Outcome == reach.Unreached {
+				causes[b.ID] = answer.Cause
+			}
+		})
+	}
+	calls.Wait()
+	if !round.IsUnreachable() { // No further round follows, so the causes would become outdated.
+		causes = nil
+	}
+	n.failedCallBacks.Store(&causes)
+	return round
 }
 
 func (n *Node) brokerListener(b *meta.Broker) (_ healthquery.Listener, known bool) {

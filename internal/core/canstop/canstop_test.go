@@ -46,6 +46,7 @@ func TestCluster_CountsOnlyProvenReplicas(t *testing.T) {
 	for text, fault := range map[string]func(*Cluster){
 		"is down":                 func(c *Cluster) { delete(c.Brokers, 3) },
 		"does not answer":         func(c *Cluster) { c.Brokers[3] = nil },
+		"cannot be reached":       func(c *Cluster) { c.Brokers[3].Unreachable = true },
 		"is not ready":            func(c *Cluster) { c.Brokers[3].NotReady = true },
 		"does not keep up":        func(c *Cluster) { c.Quorum.Current[3] = false },
 		"does not keep up with t": func(c *Cluster) { c.Quorum, c.Brokers[3].CutOff = nil, true },

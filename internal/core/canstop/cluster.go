@@ -21,6 +21,7 @@ type Cluster struct {
 type Broker struct {
 	NotReady     bool
 	CutOff       bool    // It says that it has lost the controller or ZooKeeper.
+	Unreachable  bool    // Most brokers fail to call it, so they could not follow it.
 	HiddenTopics bool    // It has logs of topics that the user may not describe.
 	CannotReach  []int32 // brokers that it fails to fetch from
 
@@ -135,6 +136,8 @@ func (c *Cluster) replicaFault(replica, node int32, id PartitionID, p Partition)
 		return "does not keep up with the metadata"
 	case b.NotReady:
 		return "is not ready"
+	case b.Unreachable:
+		return "cannot be reached by the other brokers"
 	case slices.Contains(c.Moves[id], replica):
 		return "is giving up its replica"
 	}

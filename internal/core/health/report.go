@@ -48,6 +48,10 @@ type Report struct {
 	BrokenLinks       []BrokenLink      `json:",omitempty"`
 	OldClients        *OldClients       `json:",omitempty"`
 
+	// FailedCallBacks holds "address: error" by caller, while most brokers cannot reach this one. Once it has
+	// handed its leaderships over, no fetch shows that fault.
+	FailedCallBacks map[meta.NodeID]string `json:",omitempty"`
+
 	// A ZooKeeper server's.
 	DigestMismatches int64 `json:",omitempty"`
 }

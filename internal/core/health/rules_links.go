@@ -3,7 +3,9 @@ package health
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/kalda/kalda/internal/core/meta"
 )
@@ -40,7 +42,24 @@ func (e *evaluation) collectLinks() *linkGraph {
 			}
 		}
 	}
+	e.addFailedCallBacks(g)
 	return g
+}
+
+// addFailedCallBacks adds the failures that brokers report of calls to themselves, unless fetches show them.
+func (e *evaluation) addFailedCallBacks(g *linkGraph) {
+	for _, b := range e.Brokers {
+		r := e.reports[b.ID]
+		isShown := slices.ContainsFunc(g.failures, func(c failedCall) bool { return c.To == b.ID })
+		if r == nil || isShown || e.nodeFaults[b.ID] != nil {
+			continue
+		}
+		for _, caller := range slices.Sorted(maps.Keys(r.FailedCallBacks)) {
+			if addr, failure, hasDialed := strings.Cut(r.FailedCallBacks[caller], ": "); hasDialed {
+				g.addFailure(caller, BrokenLink{To: b.ID, Addr: addr, Failure: failure})
+			}
+		}
+	}
 }
 
 // checkLinks reports the brokers that cannot call each other, although clients may reach them all. A broker

@@ -93,3 +93,9 @@ func TestConnectionLimitExplainsASilentBroker(t *testing.T) {
 	b.Contact, b.Report, b.Connections = Silent, nil, &ConnectionCount{Open: 20, Max: 20}
 	expectFindings(t, c.Findings(nil), "error:connection-limit@2+broker-unresponsive")
 }
+
+func TestABrokerThatHasHandedOverIsStillBlamed(t *testing.T) {
+	c := healthyCluster()
+	c.Broker(3).Report.FailedCallBacks = map[meta.NodeID]string{1: "c:9091: timeout", 2: "c:9091: timeout"}
+	expectFindings(t, c.Findings(nil), "error:advertised-address-unreachable@3")
+}

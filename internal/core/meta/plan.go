@@ -53,6 +53,8 @@ type Planner struct {
 	Client Permissions
 	// TokenIndex is needed to create, renew or expire a delegation token.
 	TokenIndex *TokenIndex
+	// Unreachable lists the brokers that win no preferred election, because nobody could follow them.
+	Unreachable []NodeID
 
 	lastConfigs topicConfigs // This is a cache, because a failover needs them for every partition.
 }

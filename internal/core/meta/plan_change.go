@@ -209,7 +209,8 @@ func (c *changeBuilder) planLeader(r *record.PartitionChange) {
 }
 
 func (c *changeBuilder) elect() (leader NodeID, unclean bool) {
-	if c.election == electPreferred && len(c.replicas) > 0 && c.isCleanCandidate(c.replicas[0]) {
+	if c.election == electPreferred && len(c.replicas) > 0 && c.isCleanCandidate(c.replicas[0]) &&
+		!slices.Contains(c.p.Unreachable, c.replicas[0]) {
 		return c.replicas[0], false
 	}
 	if c.old.Leader != NoNode && c.isCleanCandidate(c.old.Leader) {

@@ -119,6 +119,7 @@ type ISRChange struct {
 	ISR            []NodeID
 	Epochs         []int64 // The broker epoch of each member of ISR, or -1 if it is unknown.
 	Recovering     bool
+	Successors     []NodeID // The leader would rather have one of these elected than the ISR changed.
 }
 
 // ISRResult is the partition after the change.
@@ -136,6 +137,11 @@ func (p *Planner) AlterPartition(broker NodeID, in *ISRChange) (recs [][]byte, r
 	part := t.Partition(in.Partition)
 	if part == nil {
 		return nil, ISRResult{Code: kerr.UnknownTopicOrPartition}
+	}
+	if len(in.Successors) > 0 {
+		if election, code := p.handOver(broker, t, in); code != kerr.None {
+			return election, ISRResult{Code: code}
+		}
 	}
 	if p.Rules.ZooKeeper {
 		return p.alterPartitionInZooKeeper(broker, t, in)

@@ -33,6 +33,7 @@ type View struct {
 	MaxLag        time.Duration // replica.lag.time.max.ms
 	AllowUnclean  bool          // unclean.leader.election.enable
 	Brokers       Brokers
+	Witnesses     FindWitnesses // nil if the leader never hands over
 }
 
 // FollowerFetch is the position that a follower reports in a Fetch request. The caller has checked that the
@@ -74,6 +75,13 @@ func (f *follower) caughtUp(v *View) bool {
 	return f.LogEnd == v.LogEnd || !f.caughtUpAt.IsZero() && v.Now.Sub(f.caughtUpAt) <= v.MaxLag
 }
 
+func (f *follower) forgetProgress() {
+	f.caughtUpAt, f.fetchedAt, f.sentAllAt = time.Time{}, time.Time{}, time.Time{}
+}
+
+// lostRecords reports whether a member of the ISR has shown that it lacks committed records.
+func (f *follower) lostRecords(v *View) bool { return f.LogEnd >= 0 && f.LogEnd < v.HighWatermark }
+
 // eligible reports whether the follower may join the ISR. The broker epoch proves that the position came
 // from the broker's current incarnation, not from one that has since lost its disk (KIP-903). In
 // ZooKeeper mode a leader does not know the epochs of other brokers.
@@ -93,11 +101,13 @@ type Leader struct {
 	followers  []follower
 	pending    *ISRChange
 	retryAt    time.Time // no change is proposed earlier
+	handOver   handOver
 }
 
 // NewLeader starts a leader epoch at logEnd. The members of the ISR have MaxLag from now to fetch.
 func NewLeader(now time.Time, state *meta.Partition, logEnd batch.Offset) *Leader {
 	l := &Leader{self: state.Leader, epochStart: logEnd, state: &meta.Partition{PartitionEpoch: -1}}
+	l.handOver = handOver{inheritedEnd: logEnd, predecessor: meta.NoNode}
 	l.Update(now, state)
 	return l
 }
@@ -176,6 +186,11 @@ func (l *Leader) OnFetch(v *View, fetch FollowerFetch) kerr.Code {
 			return kerr.NotLeaderOrFollower // A delayed request of an earlier incarnation.
 		}
 	}
+	if fetch.BrokerEpoch > f.BrokerEpoch && !l.inMaximalISR(f.Replica) {
+		// That an earlier incarnation was caught up does not mean that this one is about to join.
+		f.forgetProgress()
+	}
+	l.handOver.onFetch(v.Now)
 	hadAllAt := f.trackSentRecords(&fetch)
 	switch {
 	case fetch.LogEnd >= v.LogEnd:

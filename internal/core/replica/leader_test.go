@@ -280,3 +280,18 @@ func TestUpdateKeepsEachFollowersPosition(t *testing.T) {
 		}
 	}
 }
+
+func TestCommitsDoNotWaitForARestartedFollowerThatIsBehind(t *testing.T) {
+	l := lead(t, 1, 3)
+	l.brokers[2].InControlledShutdown = true
+	l.fetch(2, 10)
+	l.appendTo(1000)
+	l.fetch(3, 1000)
+	l.wantHW(1000)
+	l.pass(5)
+	l.brokers[2] = &meta.Broker{ID: 2, Epoch: 201}
+	l.OnFetch(&l.v, FollowerFetch{Replica: 2, BrokerEpoch: 201, LogEnd: 10})
+	l.appendTo(1001)
+	l.fetch(3, 1001)
+	l.wantHW(1001)
+}

@@ -50,6 +50,8 @@ type ISRChange struct {
 	PartitionEpoch int32 // of the state that it changes
 	ISR            []meta.NodeID
 	BrokerEpochs   []int64 // by position in ISR
+	// Successors are members of the present ISR. The controller may elect one instead of changing the ISR.
+	Successors []meta.NodeID
 }
 
 func (c *ISRChange) has(id meta.NodeID) bool { return c != nil && slices.Contains(c.ISR, id) }
@@ -95,14 +97,20 @@ func (l *Leader) PlanISR(v *View) *ISRChange {
 			f.behind = f.behind || !f.caughtUp(v)
 		}
 	}
+	if len(c.ISR) == 1 {
+		successors, wait := l.planSuccessors(v)
+		if wait {
+			return nil
+		}
+		c.Successors = successors
+	}
 	l.pending = c
 	return c
 }
 
 func (l *Leader) belongsInISR(v *View, f *follower) bool {
 	if l.InISR(f.Replica) {
-		lostRecords := f.LogEnd >= 0 && f.LogEnd < v.HighWatermark
-		return f.caughtUp(v) && !lostRecords
+		return f.caughtUp(v) && !f.lostRecords(v)
 	}
 	// Below min.insync.replicas only a join moves the high watermark. A follower without space needs that,
 	// because retention stops there. Others first catch up: if elected, they would drop the rest of the log.
@@ -172,6 +180,7 @@ func (l *Leader) OnISRResult(now time.Time, c *ISRChange, r ISRResult) (retry bo
 			l.Update(now, &next)
 		}
 	case kerr.IneligibleReplica, kerr.OperationNotAttempted:
+		l.handOver.declined = l.handOver.declined || l.IsHandingOver()
 		l.pending, l.retryAt = nil, now.Add(rejectedBackoff)
 	case kerr.FencedLeaderEpoch, kerr.InvalidUpdateVersion, kerr.NewLeaderElected, kerr.UnknownTopicID,
 		kerr.UnknownTopicOrPartition:

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"log/slog"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/core/memory"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/quota"
+	"github.com/kalda/kalda/internal/core/reach"
 	"github.com/kalda/kalda/internal/core/startup"
 	"github.com/kalda/kalda/internal/disk/filecache"
 	"github.com/kalda/kalda/internal/disk/reserve"
@@ -60,6 +62,8 @@ type Config struct {
 	CheckSettings func() error
 	// AnswerHealth, if set, answers the tagged field montag.Health for a user who may describe the cluster.
 	AnswerHealth func(user authorizer.Session, request, response *kmsg.Tags)
+	// AskToCallBack is hosting.Config.AskToCallBack.
+	AskToCallBack func(context.Context) reach.Round
 	// PostponeFetching is fetcher.Config.Postpone.
 	PostponeFetching func(*partition.Partition) bool
 	// LogFiles bounds the files that logs keep open; nil means no bound.

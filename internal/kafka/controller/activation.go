@@ -17,6 +17,7 @@ func (c *Controller) Lead(w quorum.Writer) {
 	l := &leadership{
 		epoch: w.Epoch(), startOffset: w.EndOffset(), pending: c.committed, lastAppendAt: now, lastTick: now,
 		sessions: map[meta.NodeID]*session{}, nextRebalance: now.Add(c.cfg.RebalanceInterval),
+		unreachableAt: map[meta.NodeID]time.Time{},
 	}
 	c.active = l
 	for b := range c.committed.Brokers() {

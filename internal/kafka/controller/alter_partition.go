@@ -16,7 +16,11 @@ func (c *Controller) alterPartition(r *request, q *kmsg.AlterPartitionRequest) {
 		r.reply(Refuse(q, f.Code, f.Message))
 		return
 	}
-	if asksToRaiseEpochs(q) {
+	if hasTag(q, meta.UnreachableTag) {
+		c.onUnreachable(r, q)
+		return
+	}
+	if hasTag(q, meta.RaiseEpochsTag) {
 		c.raiseLeaderEpochs(r, q)
 		return
 	}
@@ -41,12 +45,20 @@ func (c *Controller) alterPartition(r *request, q *kmsg.AlterPartitionRequest) {
 				r.reply(Refuse(q, kerr.NotController, ""))
 				return
 			}
-			recs, res.Code = append(recs, more...), errorForVersion(q.Version, p.Rules.ZooKeeper, res.Code)
+			recs = append(recs, more...)
+			if len(in.Successors) == 0 { // Only Kalda's leaders name any, and they know every code.
+				res.Code = errorForVersion(q.Version, p.Rules.ZooKeeper, res.Code)
+			}
 			t.Partitions = append(t.Partitions, alterPartitionResult(in.Partition, &res))
 		}
 		resp.Topics = append(resp.Topics, t)
 	}
 	c.commitAndReplyUnlimited(r, recs, resp)
+}
+
+func hasTag(q *kmsg.AlterPartitionRequest, wanted uint32) (found bool) {
+	q.UnknownTags.Each(func(tag uint32, _ []byte) { found = found || tag == wanted })
+	return found
 }
 
 func decodeISRChange(
@@ -56,6 +68,11 @@ func decodeISRChange(
 		Topic: topic, Partition: p.Partition, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
 		Recovering: p.LeaderRecoveryState == 1,
 	}
+	p.UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag == meta.SuccessorsTag {
+			in.Successors = meta.DecodeIDs(value)
+		}
+	})
 	if q.Version < 3 {
 		in.ISR, in.Epochs = meta.ConvertIDs[meta.NodeID](p.NewISR), slices.Repeat([]int64{-1}, len(p.NewISR))
 		return in

@@ -20,6 +20,8 @@ type leadership struct {
 
 	sessions map[meta.NodeID]*session
 	lastTick time.Time
+	// unreachableAt is when each broker last reported that its peers cannot reach it.
+	unreachableAt map[meta.NodeID]time.Time
 
 	nextTokenCheck   time.Time // When expired delegation tokens are next removed.
 	nextRebalance    time.Time // When preferred leaders are next elected.

@@ -7,11 +7,6 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-func asksToRaiseEpochs(q *kmsg.AlterPartitionRequest) (tagged bool) {
-	q.UnknownTags.Each(func(tag uint32, _ []byte) { tagged = tagged || tag == meta.RaiseEpochsTag })
-	return tagged
-}
-
 // raiseLeaderEpochs serves an AlterPartition request with meta.RaiseEpochsTag. The response names no
 // partitions, which distinguishes it from that of a controller that does not know the tag.
 func (c *Controller) raiseLeaderEpochs(r *request, q *kmsg.AlterPartitionRequest) {

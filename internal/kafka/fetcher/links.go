@@ -74,3 +74,15 @@ func (pool *Pool) Links() map[meta.NodeID]Link {
 	}
 	return links
 }
+
+// NoLeaderAnswers reports whether this broker follows some leaders, and none of them has answered just now.
+func (pool *Pool) NoLeaderAnswers() bool {
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	for _, f := range pool.fetchers {
+		if f.link.describe(time.Now(), pool.cfg.MaxWait).Works {
+			return false
+		}
+	}
+	return len(pool.fetchers) > 0
+}

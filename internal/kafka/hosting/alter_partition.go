@@ -96,6 +96,9 @@ func (h *Host) alterPartitionRequest(changes isrChanges) *kmsg.AlterPartitionReq
 			part.NewEpochISR = append(part.NewEpochISR,
 				kmsg.AlterPartitionRequestTopicPartitionNewEpochISR{BrokerID: int32(id), BrokerEpoch: c.BrokerEpochs[i]})
 		}
+		if len(c.Successors) > 0 {
+			part.UnknownTags.Set(meta.SuccessorsTag, meta.EncodeIDs(c.Successors))
+		}
 		i, known := topics[p.ID()]
 		if !known {
 			i, topics[p.ID()] = len(req.Topics), len(req.Topics)
@@ -142,6 +145,10 @@ func (h *Host) onAlterPartition(changes isrChanges, response kmsg.Response) (fai
 func (h *Host) applyISRResult(p *partition.Partition, c *replica.ISRChange, r replica.ISRResult) {
 	if r.Code == kerr.None {
 		h.isrLog.Info("changed the ISR", "partition", p.String(), "isr", r.ISR, "replicas", p.Role().Replicas)
+	}
+	if r.Code == kerr.NewLeaderElected && len(c.Successors) > 0 {
+		h.isrLog.Warn("handed over a leadership, because no follower reaches this broker", "partition", p.String())
+		p.EndEpochsBefore(c.LeaderEpoch + 1) // In ZooKeeper mode the controller cannot reach it either.
 	}
 	if retry := p.OnISRResult(c, r); retry {
 		h.isrLog.Warn("changing the ISR failed; retrying", "partition", p.String(), "error", r.Code)

@@ -1,6 +1,7 @@
 package hosting
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/reach"
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/core/startup"
 	"github.com/kalda/kalda/internal/kafka/catchup"
@@ -23,7 +25,7 @@ import (
 
 // Config is what a Host needs.
 type Config struct {
-	// Env is shared by the partitions. Open sets its Brokers, ProposeISR and ZooKeeper.
+	// Env is shared by the partitions. Open sets its Brokers, ProposeISR, Witnesses and ZooKeeper.
 	Env *partition.Env
 	// Dirs configures the log directories. Open sets its Table and AwaitRoles.
 	Dirs logdirs.Config
@@ -38,6 +40,8 @@ type Config struct {
 	// ZooKeeper is set in ZooKeeper mode. It keeps the broker epoch out of the clean-shutdown marker: the epoch
 	// is a zxid in that mode, and after a conversion KRaft would mistake it for an offset of the metadata log.
 	ZooKeeper bool
+	// AskToCallBack asks each live broker to call this one. If it is nil, no leader hands over.
+	AskToCallBack func(context.Context) reach.Round
 	// OnLead is called when a partition enters a leader epoch that this broker leads.
 	OnLead func(partition.Leadership)
 	// OnResign is called when this broker stops leading a partition, with the epoch that it led.
@@ -56,6 +60,7 @@ type Host struct {
 	fetchers       *fetcher.Pool
 	isr            isrQueue
 	isrLog         *slog.Logger
+	witnesses      witnessCache
 	brokersChanged map[*logdirs.Dir]chan struct{} // wakes checkISRs
 	elected        chan struct{}                  // A partition has begun to catch up.
 	needLeaderEnd  chan struct{}                  // Signaled by partition.Env.AskLeaderEnd.
@@ -88,6 +93,10 @@ func Open(cfg Config) (*Host, error) {
 	h.epoch.Store(-1)
 	cfg.Env.Brokers = func() replica.Brokers { return *h.brokers.Load() }
 	cfg.Env.ProposeISR = h.isr.put
+	if cfg.AskToCallBack != nil {
+		h.witnesses.wanted = make(chan struct{}, 1)
+		cfg.Env.Witnesses = h.witnesses.find
+	}
 	cfg.Env.AskLeaderEnd = func() { clock.Wake(h.needLeaderEnd) }
 	cfg.Env.ZooKeeper, cfg.Env.Metadata = cfg.ZooKeeper, cfg.Dirs.Image
 	cfg.Dirs.Table, cfg.Dirs.AwaitRoles = h.Table, h.awaitApplied
@@ -155,6 +164,9 @@ func (h *Host) Start() {
 	h.wg.Go(h.sendISRChanges)
 	for _, d := range h.dirs.Dirs() {
 		h.wg.Go(func() { h.checkISRs(d) })
+	}
+	if h.cfg.AskToCallBack != nil {
+		h.wg.Go(h.watchReachability)
 	}
 	h.wg.Go(h.openPostponedLogs)
 	peers := h.cfg.Dirs.Peers

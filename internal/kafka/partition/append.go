@@ -55,6 +55,9 @@ func (p *Partition) AppendClient(v batch.View, o AppendOptions, n *Notifications
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	a := p.appendLocked(v, o, n)
+	if a.Code == kerr.None && !o.AcksAll && (p.leader == nil || !p.leader.AcknowledgeEarly(a.End)) {
+		return Refused(kerr.NotLeaderOrFollower) // The search for a duplicate has released mu.
+	}
 	if a.Code == kerr.None && a.LogAppendTime < 0 && cfg.Batch.LogAppendTime {
 		a.LogAppendTime = v.MaxTimestamp()
 	}
@@ -114,6 +117,9 @@ func (p *Partition) describeRecordErrors(reject *batch.Reject) {
 func (p *Partition) prepareAppend(acksAll bool) kerr.Code {
 	if code := p.checkWritable(acksAll); code != kerr.None {
 		return code
+	}
+	if !acksAll && p.leader.IsHandingOver() {
+		return kerr.NotLeaderOrFollower
 	}
 	if acksAll && len(p.commitWaiters) >= maxCommitWaiters {
 		return kerr.NotEnoughReplicas

@@ -23,6 +23,8 @@ type Env struct {
 	Metadata func() *meta.Image
 	// ProposeISR queues a change for the controller. It is called with the partition's mutex held.
 	ProposeISR func(*Partition, *replica.ISRChange)
+	// Witnesses is called with the partition's mutex held. It may be nil.
+	Witnesses replica.FindWitnesses
 	// AskLeaderEnd signals that NeedsLeaderEnd has become true for a partition, whose mutex is held.
 	AskLeaderEnd func()
 	// Remote is nil unless remote.log.storage.system.enable is set.

@@ -14,7 +14,7 @@ func (p *Partition) leaderView() replica.View {
 	v := replica.View{
 		LogEnd: p.LEO(), HighWatermark: p.HW(), MinISR: p.Config().MinISR, MaxLag: p.env.MaxLag,
 		LogStart: p.EarliestOffset(), AllowUnclean: p.Config().AllowUnclean, Brokers: p.env.Brokers(),
-		AwaitingSync: p.offsetsAwaitingSync(),
+		AwaitingSync: p.offsetsAwaitingSync(), Witnesses: p.env.Witnesses,
 	}
 	if r := p.Role(); len(r.Replicas) > 1 || r.Recovering { // Otherwise no decision depends on the time.
 		v.Now = time.Now()

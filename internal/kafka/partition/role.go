@@ -112,6 +112,9 @@ func (p *Partition) becomeLeader(state *meta.Partition, n *Notifications) {
 	if old.Leading {
 		r.leaderSince, r.inheritedEnd = old.leaderSince, old.inheritedEnd
 		leader.KeepBackoffs(p.leader)
+		leader.KeepAcknowledgments(p.leader)
+	} else if old.Following {
+		leader.SetPredecessor(old.Partition)
 	}
 	p.leader = leader
 	p.uncommittedBytes = 0

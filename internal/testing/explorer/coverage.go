@@ -22,6 +22,7 @@ var recoveryPaths = map[string]string{
 	"log directory full":             "log directory is stalled or full",
 	"log directory offline":          "log directory is offline",
 	"broker fenced":                  "fencing a broker",
+	"unreachable leader hands over":  "handed over a leadership",
 	"controller deposed":             "no longer the active controller",
 	"metadata log pipelined":         "pipelining fetches of the log",
 	"metadata snapshot pipelined":    "pipelining fetches of the snapshot",

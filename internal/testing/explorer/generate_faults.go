@@ -164,12 +164,24 @@ func (g *generator) cut() {
 }
 
 func (g *generator) refuse() {
-	if g.zooKeeperMode() && g.percent(30) {
+	switch {
+	case g.zooKeeperMode() && g.percent(30):
 		g.add("zookeeper for=%s", g.oneOf("10ms 3s 25s"))
-	} else {
+	case g.percent(50):
+		g.strandLeader()
+	default:
 		g.add("%s node=%s", g.oneOf("refuse refuse reset"), g.node())
 	}
 	g.pause()
+}
+
+// strandLeader keeps the followers from a leader that takes writes, for long enough that it may hand over.
+func (g *generator) strandLeader() {
+	topic := g.focusTopic()
+	g.add(pick(g, "refuse node=leader:%s", "cut node=leader:%s from=followers:%[1]s"), topic)
+	pick(g, g.workloads...)()
+	g.add("await event=election topic=%s for=45s", topic)
+	g.recentRequest()
 }
 
 func (g *generator) trigger() {

@@ -52,6 +52,7 @@ func (s *survey) observeBroker(ctx context.Context, id int32) (*canstop.Broker, 
 			return nil, errors.New("another node answers")
 		}
 		b.NotReady, b.CutOff = r.NotReady != "", !r.HasMetadata
+		b.Unreachable = len(r.FailedCallBacks) > 0
 		for _, link := range r.BrokenLinks {
 			b.CannotReach = append(b.CannotReach, int32(link.To))
 		}

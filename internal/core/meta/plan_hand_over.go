@@ -1,0 +1,66 @@
+package meta
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/kalda/kalda/internal/format/kerr"
+)
+
+// These are Kalda's tagged fields of AlterPartition for a leader that no follower reaches. Other controllers
+// ignore them.
+const (
+	// UnreachableTag marks a request without topics, by which a broker reports that its peers cannot reach it.
+	// In the response it lists the brokers that send heartbeats and have made no such report.
+	UnreachableTag = 0x4b50
+	// SuccessorsTag holds ISRChange.Successors, in a partition of the request.
+	SuccessorsTag = 0x4b51
+)
+
+// EncodeIDs returns the value of a tagged field that lists brokers.
+func EncodeIDs(ids []NodeID) (value []byte) {
+	for _, id := range ids {
+		value = binary.BigEndian.AppendUint32(value, uint32(id))
+	}
+	return value
+}
+
+// DecodeIDs reverses EncodeIDs. A malformed value lists nobody.
+func DecodeIDs(value []byte) (ids []NodeID) {
+	if len(value)%4 != 0 {
+		return nil
+	}
+	for id := range slices.Chunk(value, 4) {
+		ids = append(ids, NodeID(binary.BigEndian.Uint32(id)))
+	}
+	return ids
+}
+
+// handOver plans the election of one of in.Successors, and leaves the ISR as it is. The code is None if the
+// request must be treated as an ordinary change of the ISR instead.
+func (p *Planner) handOver(broker NodeID, t *Topic, in *ISRChange) ([][]byte, kerr.Code) {
+	c := p.newChange(t, in.Partition)
+	code := p.checkISR(broker, c.old, in)
+	isStale := code == kerr.FencedLeaderEpoch || code == kerr.InvalidUpdateVersion
+	// In ZooKeeper mode an unreachable broker gets no metadata, so the answer must say whether it still leads.
+	switch {
+	case isStale && c.old.Leader == broker:
+		return nil, kerr.OperationNotAttempted
+	case isStale:
+		return nil, kerr.NewLeaderElected
+	case code != kerr.None:
+		return nil, kerr.None
+	}
+	acceptable := c.acceptable
+	c.acceptable = func(id NodeID) bool {
+		return id != broker && slices.Contains(in.Successors, id) && acceptable(id)
+	}
+	c.election = electOnline
+	r := c.build()
+	if r == nil || r.Leader < 0 || r.Leader == broker {
+		return nil, kerr.None
+	}
+	o := p.newOutput()
+	o.add(r)
+	return o.recs, kerr.NewLeaderElected
+}
