@@ -7,6 +7,7 @@ package jaas
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -40,6 +41,20 @@ func (m Module) ClassName() string {
 
 // Bool reports whether an option is "true", in any case.
 func (m Module) Bool(option string) bool { return strings.EqualFold(m.Options[option], "true") }
+
+// FormatInline returns a section as a value of sasl.jaas.config. The result holds its passwords.
+func FormatInline(section []Module) string {
+	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\r", `\r`).Replace
+	var words []string
+	for _, m := range section {
+		words = append(words, m.Class, m.Flag)
+		for _, name := range slices.Sorted(maps.Keys(m.Options)) {
+			words = append(words, `"`+escape(name)+`"="`+escape(m.Options[name])+`"`)
+		}
+		words = append(words, ";")
+	}
+	return strings.Join(words, " ")
+}
 
 // Credentials returns the first user name and the first password of a section, whichever modules have them.
 // In Java all modules add theirs to one Subject, and a mechanism takes the first of each.

@@ -10,9 +10,11 @@ import (
 	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/format/textfile"
 	"github.com/kalda/kalda/internal/peer"
+	"github.com/kalda/kalda/internal/security/jaas"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/kclient"
 	"github.com/kalda/kalda/internal/tool/opt"
+	"github.com/kalda/kalda/internal/tool/startscript"
 	"github.com/kalda/kalda/internal/web/kafkaquery"
 )
 
@@ -27,11 +29,12 @@ func clientOfNode(env *cli.Env, o *opt.Options, node kclient.Props) kclient.Prop
 	if node["security.protocol"] != "" {
 		return onlyClientKeys(node)
 	}
+	file := jaasFile(env)
 	controllerListener, _, _ := strings.Cut(node["controller.listener.names"], ",")
-	logins := []kclient.Props{loginOn(node, controllerListener, "sasl.mechanism.controller.protocol")}
+	logins := []kclient.Props{loginOn(node, file, controllerListener, "sasl.mechanism.controller.protocol")}
 	if !o.Has("bootstrap-controller") {
 		listener := node.Get("inter.broker.listener.name", node.Get("security.inter.broker.protocol", "PLAINTEXT"))
-		logins = []kclient.Props{loginOn(node, listener, "sasl.mechanism.inter.broker.protocol"), logins[0]}
+		logins = []kclient.Props{loginOn(node, file, listener, "sasl.mechanism.inter.broker.protocol"), logins[0]}
 	}
 	bootstrap := o.ValueOr("bootstrap-server", o.ValueOr("bootstrap-controller", ""))
 	var refusal error
@@ -51,8 +54,18 @@ func clientOfNode(env *cli.Env, o *opt.Options, node kclient.Props) kclient.Prop
 	return onlyClientKeys(node)
 }
 
+// jaasFile returns the file that KAFKA_OPTS names, or nil. A login that needs it reports its errors.
+func jaasFile(env *cli.Env) jaas.File {
+	jvm, err := startscript.KafkaTool.Read(env.Getenv)
+	if err != nil {
+		return nil
+	}
+	file, _ := jaas.FromProperties(jvm.Properties())
+	return file
+}
+
 // loginOn returns the settings with which a node calls a listener of its peers, or nil for plaintext.
-func loginOn(node kclient.Props, listener, mechanismKey string) kclient.Props {
+func loginOn(node kclient.Props, file jaas.File, listener, mechanismKey string) kclient.Props {
 	listener = strings.ToUpper(strings.TrimSpace(listener))
 	protocol := listener
 	for _, entry := range textfile.SplitList(strings.ToUpper(node["listener.security.protocol.map"])) {
@@ -71,6 +84,11 @@ func loginOn(node kclient.Props, listener, mechanismKey string) kclient.Props {
 			if name, ok := strings.CutPrefix(key, prefix); ok {
 				login[name] = value
 			}
+		}
+	}
+	for _, section := range []string{strings.ToLower(listener) + ".KafkaServer", "KafkaServer"} {
+		if modules := file[section]; len(modules) > 0 && login["sasl.jaas.config"] == "" {
+			login["sasl.jaas.config"] = jaas.FormatInline(modules)
 		}
 	}
 	login["security.protocol"], login["sasl.mechanism"] = protocol, mechanism

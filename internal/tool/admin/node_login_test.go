@@ -4,6 +4,7 @@ import (
 	"maps"
 	"testing"
 
+	"github.com/kalda/kalda/internal/security/jaas"
 	"github.com/kalda/kalda/internal/tool/kclient"
 )
 
@@ -20,12 +21,27 @@ func TestLoginOn_PrefersTheListenersOwnKeys(t *testing.T) {
 		"security.protocol": "SASL_SSL", "sasl.mechanism": "PLAIN", "sasl.jaas.config": "login",
 		"ssl.keystore.location": "own", "ssl.truststore.location": "ca", mechanismKey: "PLAIN",
 	}
-	if got := loginOn(node, "CTL", mechanismKey); !maps.Equal(got, want) {
+	if got := loginOn(node, nil, "CTL", mechanismKey); !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 	for listener, protocol := range map[string]string{"SSL": "SSL", "OPEN": "", "CONTROLLER": ""} {
-		if got := loginOn(node, listener, mechanismKey)["security.protocol"]; got != protocol {
+		if got := loginOn(node, nil, listener, mechanismKey)["security.protocol"]; got != protocol {
 			t.Errorf("%s: got %q, want %q", listener, got, protocol)
+		}
+	}
+}
+
+func TestLoginOn_ReadsTheServersJAASSection(t *testing.T) {
+	section := func(user string) []jaas.Module {
+		options := map[string]string{"username": user, "password": "a \"b\"; \\c\n", "user_a@b": "c"}
+		return []jaas.Module{{Class: "a.PlainLoginModule", Flag: "required", Options: options}}
+	}
+	file := jaas.File{"ctl.KafkaServer": section("own"), "KafkaServer": section("general")}
+	node := kclient.Props{"listener.security.protocol.map": "CTL:SASL_SSL"}
+	for listener, user := range map[string]string{"CTL": "own", "SASL_SSL": "general"} {
+		got, err := jaas.ParseInline(loginOn(node, file, listener, "")["sasl.jaas.config"])
+		if err != nil || len(got) != 1 || !maps.Equal(got[0].Options, section(user)[0].Options) {
+			t.Errorf("%s: %v, %v", listener, got, err)
 		}
 	}
 }
