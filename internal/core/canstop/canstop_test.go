@@ -24,7 +24,7 @@ func quorumOf(voters, members int64) *Quorum {
 // healthy returns five brokers that all vote, with one partition that is led by its first replica.
 func healthy(minISR int, replicas ...int32) *Cluster {
 	c := &Cluster{
-		Quorum: quorumOf(5, 5), Brokers: map[int32]*Broker{}, Moves: map[PartitionID][]int32{}, SeesAnyTopic: true,
+		Quorum: quorumOf(5, 5), Brokers: map[int32]*Broker{}, Moves: map[PartitionID]Move{}, SeesAnyTopic: true,
 	}
 	for id := range int32(5) {
 		c.Brokers[id+1] = &Broker{
@@ -53,7 +53,6 @@ func TestCluster_CountsOnlyProvenReplicas(t *testing.T) {
 		"does not serve":          func(c *Cluster) { c.Brokers[3].LastEnds = nil },
 		"is behind":               func(c *Cluster) { c.Brokers[3].LastEnds[orders] = 6 },
 		"cannot fetch":            func(c *Cluster) { c.Brokers[3].CannotReach = []int32{2} },
-		"is giving up":            func(c *Cluster) { c.Moves[orders] = []int32{3} },
 		"is out of sync": func(c *Cluster) { // Only one broker knows it yet.
 			p := c.Brokers[2].Partitions[orders]
 			p.ISR = []int32{1, 2}
@@ -64,7 +63,7 @@ func TestCluster_CountsOnlyProvenReplicas(t *testing.T) {
 			c := healthy(minISR, 1, 2, 3)
 			want(t, c.Decide(1), true, "")
 			fault(c)
-			want(t, c.Decide(3), minISR < 3 || len(c.Moves) == 0, "")
+			want(t, c.Decide(3), true, "")
 			if minISR == 1 {
 				want(t, c.Decide(1), true, "")
 			} else {
@@ -77,9 +76,33 @@ func TestCluster_CountsOnlyProvenReplicas(t *testing.T) {
 func TestCluster_NamesWhatHasNoRedundancy(t *testing.T) {
 	want(t, healthy(2, 1).Decide(1), true, "only replica is offline during the stop (1 partition of orders)")
 	want(t, healthy(2, 1, 2).Decide(1), true, "needs every replica")
-	moving := healthy(2, 1, 2)
-	moving.Moves[orders] = nil
-	want(t, moving.Decide(1), false, "reassignment")
+}
+
+// moving returns a cluster in which a reassignment adds broker 5, which has not caught up.
+func moving(minISR int, from []int32, removing ...int32) *Cluster {
+	c := healthy(minISR, from...)
+	c.Moves[orders] = Move{Adding: []int32{5}, Removing: removing}
+	for _, b := range c.Brokers {
+		b.Partitions[orders] = Partition{from[0], append([]int32{5}, from...), from, minISR}
+	}
+	return c
+}
+
+func TestCluster_AStopMustBeSafeBeforeAndAfterAMove(t *testing.T) {
+	c := moving(2, []int32{1, 2, 3}, 3)
+	for _, node := range []int32{1, 2, 3, 5} {
+		want(t, c.Decide(node), true, "")
+	}
+	c.Brokers[3] = nil
+	want(t, c.Decide(1), false, "broker 3 does not answer")
+
+	c = moving(2, []int32{1, 2, 3, 4}, 3, 4)
+	c.Brokers[2] = nil
+	want(t, c.Decide(1), false, "a reassignment removes")
+
+	want(t, moving(2, []int32{1, 2}).Decide(1), false, "a reassignment is under way")
+	want(t, moving(2, []int32{1, 2}, 2).Decide(1), true, "needs every replica")
+	want(t, moving(1, []int32{1}, 1).Decide(1), true, "only replica")
 }
 
 func TestCluster_SaysNoOnPartialKnowledge(t *testing.T) {
@@ -134,4 +157,14 @@ func TestVerdict_TextIsBoundedAndHidesTopics(t *testing.T) {
 	if text := v.Text(func(string) bool { return false }); strings.Contains(text, "secret") {
 		t.Error(text)
 	}
+}
+
+func TestQuorum_MustSurviveUnderEachListOfMembers(t *testing.T) {
+	views := []*Quorum{quorumOf(3, 3), quorumOf(4, 4)}
+	want(t, DecideForAll(views, 2), true, "")
+	want(t, DecideForAll(views, 5), false, "no node 5")
+	views[1].Current[4] = false
+	want(t, DecideForAll(views, 4), true, "")
+	want(t, DecideForAll(views, 2), false, "voter 4 is down")
+	want(t, DecideForAll(views[:1], 2), true, "")
 }

@@ -1,6 +1,7 @@
 package canstop
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,11 +12,14 @@ import (
 type Cluster struct {
 	Quorum  *Quorum           // nil in ZooKeeper mode
 	Brokers map[int32]*Broker // those that are not fenced; nil for one that did not answer
-	// Moves has an entry for each reassignment, with the replicas that it removes.
-	Moves map[PartitionID][]int32
+	// Moves has an entry for each reassignment.
+	Moves map[PartitionID]Move
 	// SeesAnyTopic says that the user may describe a topic of an arbitrary name.
 	SeesAnyTopic bool
 }
+
+// Move is a reassignment.
+type Move struct{ Adding, Removing []int32 }
 
 // Broker is what a broker has answered.
 type Broker struct {
@@ -59,12 +63,13 @@ func (c *Cluster) Decide(node int32) Verdict {
 	for _, witness := range witnesses {
 		for id, p := range c.Brokers[witness].Partitions {
 			exists = true
+			copies := len(without(p.Replicas, c.Moves[id].Removing...))
 			switch obstacle := c.obstacle(node, id, p); {
 			case obstacle != "":
 				obstacles[id] = obstacle
-			case len(p.Replicas) == 1:
+			case copies == 1:
 				notes[id] = "the only replica is offline during the stop"
-			case len(p.Replicas) <= p.MinISR:
+			case copies <= p.MinISR:
 				notes[id] = "min.insync.replicas needs every replica, so writes fail during the stop"
 			}
 		}
@@ -101,25 +106,54 @@ func (c *Cluster) obstacle(node int32, id PartitionID, p Partition) string {
 	if p.MinISR < 1 {
 		return "cannot tell: min.insync.replicas is unknown"
 	}
-	others := slices.DeleteFunc(slices.Clone(p.Replicas), func(r int32) bool { return r == node })
-	var faults []string
-	for _, replica := range slices.Sorted(slices.Values(others)) {
-		if fault := c.replicaFault(replica, node, id, p); fault != "" {
-			faults = append(faults, fmt.Sprintf("broker %d %s", replica, fault))
+	move := c.Moves[id]
+	var now, afterMove tally // A reassignment may end at any time during the stop.
+	for _, replica := range slices.Sorted(slices.Values(without(p.Replicas, node))) {
+		fault := c.replicaFault(replica, node, id, p)
+		if slices.Contains(move.Adding, replica) && !slices.Contains(p.ISR, replica) {
+			afterMove.inSync++ // The reassignment does not end before this replica is in sync.
+			continue
+		}
+		now.add(replica, fault)
+		if !slices.Contains(move.Removing, replica) {
+			afterMove.add(replica, fault)
 		}
 	}
-	remaining := len(others) - len(faults)
-	_, isMoving := c.Moves[id]
-	switch {
-	case remaining >= p.MinISR:
-		return ""
-	case isMoving:
-		faults = append(faults, "a reassignment is under way")
-	case len(faults) == 0: // It has no redundancy by design.
+	if len(move.Adding) > 0 && len(without(p.Replicas, move.Removing...)) > p.MinISR {
+		// The partition is meant to have a replica to spare, even if it has none yet.
+		now.faults = append(now.faults, "a reassignment is under way")
+	}
+	if len(afterMove.faults) > 0 && len(move.Removing) > 0 {
+		afterMove.faults = append(afterMove.faults, "a reassignment removes other replicas")
+	}
+	return cmp.Or(now.shortfall(p.MinISR), afterMove.shortfall(p.MinISR))
+}
+
+// tally counts the replicas that a partition can rely on, and says why the others do not count.
+type tally struct {
+	inSync int
+	faults []string
+}
+
+func (t *tally) add(replica int32, fault string) {
+	if fault == "" {
+		t.inSync++
+	} else {
+		t.faults = append(t.faults, fmt.Sprintf("broker %d %s", replica, fault))
+	}
+}
+
+// shortfall returns "" if the replicas suffice, or if there are too few by design.
+func (t *tally) shortfall(minISR int) string {
+	if t.inSync >= minISR || len(t.faults) == 0 {
 		return ""
 	}
 	return fmt.Sprintf("in-sync replicas would be %d, below min.insync.replicas=%d: %s",
-		remaining, p.MinISR, strings.Join(faults, "; "))
+		t.inSync, minISR, strings.Join(t.faults, "; "))
+}
+
+func without(ids []int32, drop ...int32) []int32 {
+	return slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return slices.Contains(drop, id) })
 }
 
 // replicaFault returns why a replica cannot be relied on while the node is stopped, or "".
@@ -138,8 +172,6 @@ func (c *Cluster) replicaFault(replica, node int32, id PartitionID, p Partition)
 		return "is not ready"
 	case b.Unreachable:
 		return "cannot be reached by the other brokers"
-	case slices.Contains(c.Moves[id], replica):
-		return "is giving up its replica"
 	}
 	end, isOnline := b.LastEnds[id]
 	leader := c.Brokers[p.Leader]

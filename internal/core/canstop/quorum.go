@@ -2,6 +2,7 @@ package canstop
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/kalda/kalda/internal/core/zab"
@@ -22,6 +23,24 @@ func (q *Quorum) Decide(node int64) Verdict {
 		return noSuchNode(node)
 	}
 	return q.without(node)
+}
+
+// DecideForAll says whether a node can stop although the servers have different lists of members, as during a
+// change by rolling restart. The others must then be a quorum under each list.
+func DecideForAll(views []*Quorum, node int64) Verdict {
+	if len(views) == 1 {
+		return views[0].Decide(node)
+	}
+	if !slices.ContainsFunc(views, func(q *Quorum) bool { return !q.Decide(node).Final }) {
+		return noSuchNode(node)
+	}
+	for _, q := range views {
+		if v := q.without(node); !v.CanStop() || len(v.Notes) > 0 {
+			disagreement := []Reason{{Text: "the servers disagree about the voters"}}
+			return Verdict{Node: node, Obstacles: slices.Concat(disagreement, v.Obstacles, v.Notes)}
+		}
+	}
+	return Verdict{Node: node}
 }
 
 func noSuchNode(node int64) Verdict {

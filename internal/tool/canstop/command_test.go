@@ -71,13 +71,14 @@ func TestCanStop_ReadyFollowerThatDoesNotFetch(t *testing.T) {
 func TestCanStop_MoveUnderWay(t *testing.T) {
 	inBothModes(t, func(t *testing.T, c *clustertest.Cluster) {
 		c.CreateTopicOn("moving", []int32{2, 1})
+		c.CreateTopicOn("growing", []int32{2})
 		c.Net.Partition(c.Node(2).Host, c.Node(3).Host)
 		defer c.Net.Heal()
-		move := kadm.AlterPartitionAssignmentsReq{"moving": {0: {2, 3}}}
+		move := kadm.AlterPartitionAssignmentsReq{"moving": {0: {2, 3}}, "growing": {0: {2, 3}}}
 		if _, err := c.Admin().AlterPartitionAssignments(t.Context(), move); err != nil {
 			t.Fatal(err)
 		}
-		want(t, c, "2", 1, "a reassignment is under way (1 partition of moving)")
+		want(t, c, "2", 1, "a reassignment is under way (1 partition of growing)")
 	})
 }
 

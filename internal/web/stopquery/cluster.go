@@ -96,7 +96,7 @@ func (c Cluster) askThrough(ctx context.Context, addr string, node int32) (v can
 	}
 	s := &survey{node: node, brokers: map[int32]kmsg.Requestor{}}
 	s.SeesAnyTopic = !deniesTopic(md)
-	s.Moves = map[canstop.PartitionID][]int32{}
+	s.Moves = map[canstop.PartitionID]canstop.Move{}
 	for _, b := range md.Brokers {
 		at, isOverridden := c.Addrs[b.NodeID]
 		if !isOverridden {
@@ -166,7 +166,9 @@ func (s *survey) addMoves(ctx context.Context) error {
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			id := canstop.PartitionID{Topic: t.Topic, Index: p.Partition}
-			s.Moves[id] = append(s.Moves[id], p.RemovingReplicas...)
+			s.Moves[id] = canstop.Move{
+				Adding: p.AddingReplicas, Removing: slices.Concat(s.Moves[id].Removing, p.RemovingReplicas),
+			}
 		}
 	}
 	return nil

@@ -20,6 +20,9 @@ import (
 // maxServers bounds the addresses that are tried at once.
 const maxServers = 255
 
+// maxMemberLists allows for the old and the new list of one change.
+const maxMemberLists = 2
+
 // Ensemble is the way to a ZooKeeper ensemble.
 //
 // A server proves that it is current by opening a session and answering a sync, which go through the leader.
@@ -55,33 +58,52 @@ func (e Ensemble) Ask(ctx context.Context, node int64) canstop.Verdict {
 		q := canstop.Quorum{Membership: zab.Membership{Members: []zab.Member{{ID: node, Weight: 1}}}}
 		return q.Decide(node)
 	}
-	current := currentMembers(members, visits)
-	var more []string
+	// While a rolling restart changes a static ensemble, the servers have different lists of members.
+	lists := []zoocfg.Members{members}
+	var quorums []*canstop.Quorum
 	var unasked []canstop.Reason
-	for _, member := range members.Servers {
-		if e.Security.TLS != nil {
-			member.ClientAddr = member.SecureAddr
+	for i := 0; i < len(lists); i++ {
+		if i == maxMemberLists {
+			return canstop.Unknown(node, "the servers disagree about the voters", false)
 		}
-		switch addr := zkquery.ClientAddrOf(member, members, seed.addr); {
-		case member.ID == node || member.Observer || current[member.ID]:
-		case addr == "":
-			text := fmt.Sprintf("server.%d has no client address; if it runs, list it in `kalda can-stop --zookeeper`", member.ID)
-			unasked = append(unasked, canstop.Reason{Text: text})
-		case !slices.Contains(e.Servers, addr):
-			more = append(more, addr)
+		more, reasons := e.unvisited(lists[i], visits, seed.addr, node)
+		visits, unasked = append(visits, e.visitAll(ctx, more)...), append(unasked, reasons...)
+		quorums = append(quorums,
+			&canstop.Quorum{Membership: *ensemble.NewMembership(lists[i]), Current: currentMembers(lists[i], visits)})
+		for _, v := range visits {
+			isSame := func(m zoocfg.Members) bool { return sameVoters(v.members, m) }
+			if v.err == nil && !slices.ContainsFunc(lists, isSame) {
+				lists = append(lists, v.members)
+			}
 		}
 	}
-	visits = append(visits, e.visitAll(ctx, more)...)
-	differs := func(v visit) bool { return v.err == nil && !sameVoters(v.members, members) }
-	if slices.ContainsFunc(visits, differs) {
-		return canstop.Unknown(node, "the servers disagree about the voters", false)
-	}
-	q := canstop.Quorum{Membership: *ensemble.NewMembership(members), Current: currentMembers(members, visits)}
-	v := q.Decide(node)
+	v := canstop.DecideForAll(quorums, node)
 	if !v.CanStop() {
 		v.Obstacles = append(v.Obstacles, unasked...)
 	}
 	return v
+}
+
+// unvisited returns the addresses of the voters besides node that are still to be asked, and names those
+// whose address is unknown.
+func (e Ensemble) unvisited(
+	members zoocfg.Members, visits []visit, seed string, node int64,
+) (addrs []string, unasked []canstop.Reason) {
+	current := currentMembers(members, visits)
+	for _, member := range members.Servers {
+		if e.Security.TLS != nil {
+			member.ClientAddr = member.SecureAddr
+		}
+		switch addr := zkquery.ClientAddrOf(member, members, seed); {
+		case member.ID == node || member.Observer || current[member.ID]:
+		case addr == "":
+			text := fmt.Sprintf("server.%d has no client address; if it runs, list it in `kalda can-stop --zookeeper`", member.ID)
+			unasked = append(unasked, canstop.Reason{Text: text})
+		case !slices.ContainsFunc(visits, func(v visit) bool { return v.addr == addr }):
+			addrs = append(addrs, addr)
+		}
+	}
+	return addrs, unasked
 }
 
 // sameVoters ignores addresses, because a server may call itself 0.0.0.0 in its own list.
