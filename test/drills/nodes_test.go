@@ -153,7 +153,7 @@ func holdConnection(ctx context.Context, network transport.Network, address stri
 func fullBroker(d *drill) {
 	victim := d.startCluster(3, "max.connections=40")[1]
 	d.inject(func() {
-		for range 80 { // Those beyond the limit wait for their handshake.
+		for range 120 { // Those beyond the limit fill the listener's backlog.
 			go holdConnection(d.T.Context(), d.security, victim.Address())
 		}
 	}, health.ConnectionLimit, "broker 2 has .* of at most 40")

@@ -92,6 +92,9 @@ func TestConnectionLimitExplainsASilentBroker(t *testing.T) {
 	b := c.Brokers[1]
 	b.Contact, b.Report, b.Connections = Silent, nil, &ConnectionCount{Open: 20, Max: 20}
 	expectFindings(t, c.Findings(nil), "error:connection-limit@2+broker-unresponsive")
+	b.Contact = NoConnection
+	c.Quorum = []QuorumMember{{ID: 2, Voter: true, Leader: true}}
+	expectFindings(t, c.Findings(nil), "error:connection-limit@2+broker-unresponsive")
 }
 
 func TestABrokerThatHasHandedOverIsStillBlamed(t *testing.T) {

@@ -93,6 +93,7 @@ func (e *evaluation) brokerFault(b *Broker) *Finding {
 	twin := slices.IndexFunc(e.Brokers, func(other *Broker) bool {
 		return other.ID < b.ID && other.Addr == b.Addr && other.Contact == Answered
 	})
+	isFull := e.nodeFaults[b.ID] != nil && e.nodeFaults[b.ID].Name == ConnectionLimit
 	switch {
 	case b.Fenced:
 		return node.finding(BrokerDown, Warning, fmt.Sprintf("%s is down, or is cut off from the controller", node),
@@ -103,7 +104,7 @@ func (e *evaluation) brokerFault(b *Broker) *Finding {
 		return wrongAddress("which does not lead to it from here: " + b.Failure)
 	case twin >= 0:
 		return wrongAddress(fmt.Sprint("the same address as broker ", e.Brokers[twin].ID))
-	case b.Contact == NoConnection && e.isRunning(b.ID):
+	case b.Contact == NoConnection && e.isRunning(b.ID) && !isFull:
 		return wrongAddress("which this machine cannot connect to although the broker runs: " + b.Failure)
 	case b.Contact == NoConnection:
 		return node.finding(BrokerUnresponsive, Error,

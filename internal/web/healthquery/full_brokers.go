@@ -21,7 +21,9 @@ func (k *Collector) askAboutSilentBrokers(ctx context.Context, c *health.Cluster
 	relay := k.Brokers.To(c.Brokers[i].ID, c.Brokers[i].Addr)
 	asked := 0
 	for _, b := range c.Brokers {
-		if b.Contact != health.Silent || asked == maxRelayed {
+		// Once the listener's backlog is full too, a client cannot even connect.
+		mayBeFull := b.Contact == health.Silent || b.Contact == health.NoConnection
+		if !mayBeFull || asked == maxRelayed {
 			continue
 		}
 		asked++
