@@ -308,17 +308,19 @@ func (c *Core) Drain() Effects {
 		c.advanceLeader()
 	}
 	if e := c.electionState(); !sameElection(e, c.savedElection) {
+		e.Voters = c.voterIDs()
 		c.savedElection = e
-		c.effects.Election = &e
+		c.effects.Election = new(e)
 	}
 	out := c.effects
 	c.effects = Effects{Fatal: out.Fatal}
 	return out
 }
 
+// electionState leaves out Election.Voters, which would cost an allocation in every Drain.
 func (c *Core) electionState() Election {
 	e := Election{Epoch: c.epoch, Leader: c.leader, Voted: c.votedFor, Version: c.voterHistory.kraftVersion()}
-	e.Voters, e.Lost = c.voterIDs(), c.lost
+	e.Lost = c.lost
 	if e.Leader == c.cfg.Self.ID {
 		e.Voted = Key{ID: NoID} // A leader's own vote is implied, and Apache Kafka does not store it.
 	}

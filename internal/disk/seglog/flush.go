@@ -158,8 +158,11 @@ func (l *Log) runFlush(j *flushJob) error {
 		if err := s.syncBatches(); err != nil {
 			return errors.Join(l.wrapErr("flush "+s.filePath(logdir.SuffixLog), err), derivedErr)
 		}
-		if derivedErr == nil {
-			derivedErr = l.wrapErr("flush "+s.filePath(logdir.SuffixLog), s.syncIndexes(s.sealed))
+		if derivedErr != nil {
+			continue
+		}
+		if err := s.syncIndexes(s.sealed); err != nil {
+			derivedErr = l.wrapErr("flush "+s.filePath(logdir.SuffixLog), err)
 		}
 	}
 	if j.epochs != nil && derivedErr == nil {
