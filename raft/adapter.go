@@ -51,13 +51,9 @@ func (a *adapter) Follow(_ quorum.NodeID, epoch int32) { a.node.enterEpoch(epoch
 
 // Tick runs after a round's committed batches were delivered, so their callers do not wait for the next sync.
 func (a *adapter) Tick(_ time.Time, w quorum.Writer) time.Time {
-	width := 1
-	if q := a.node.quorum.Load(); q != nil {
-		width = q.PipelineWidth()
-	}
 	// A batch that the applier has no room for would have an unknown outcome if the leader changed meanwhile.
 	if !w.Leading() || !a.Backlogged() {
-		a.node.proposals.flush(w, width)
+		return a.node.proposals.flush(w, a.quorum.PipelineWidth())
 	}
 	return time.Time{}
 }

@@ -45,7 +45,8 @@ type Config struct {
 	ExplicitFounding bool
 	// Listener accepts the other members' connections. By default the node listens on its address in Peers.
 	// The node closes it, even if Open fails. Without TLS, a member's first byte is always zero, which lets a
-	// Listener share its port with a text protocol.
+	// Listener share its port with a text protocol. A member that is far from its leader opens up to 16
+	// connections to it for replication, and one that fetches a snapshot up to 8.
 	Listener net.Listener
 	// TLS encrypts and authenticates connections in both directions. It needs RootCAs, and a certificate for
 	// the host in this node's address that is valid for servers and clients. Unless ClientAuth is set, callers

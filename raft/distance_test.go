@@ -187,3 +187,15 @@ func TestADistantLeaderNeedNotAcceptMoreConnections(t *testing.T) {
 		})
 	}
 }
+
+func TestTheNextBatchWaitsBrieflyForCallersThatProposeAgain(t *testing.T) {
+	withCluster(t, 3, func(c *cluster) {
+		c.template.delay = 20 * time.Microsecond
+		c.startLedByOne()
+		const commit = 2 * time.Millisecond // two times the latency
+		took := time.Duration(c.roundTripsPerCommand(20, time.Microsecond) * float64(roundTrip))
+		if took > commit*3/2 {
+			c.Errorf("a command takes %v, so the callers take turns", took)
+		}
+	})
+}

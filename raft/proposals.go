@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/kalda/kalda/internal/quorum"
 )
@@ -13,12 +15,24 @@ const (
 	maxQueuedProposals = 1 << 14
 	// maxBatchBytes bounds the commands of one batch.
 	maxBatchBytes = MaxCommandSize
+	// maxDeliveryWait bounds how long the next batch waits for a delivery, so that a slow Apply still runs
+	// beside the next sync.
+	maxDeliveryWait = time.Millisecond
 )
 
 // proposal is a command whose caller waits on the leader.
 type proposal struct {
-	command []byte        // the caller's memory, read only under the queue's lock
-	done    chan response // receives exactly once
+	command  []byte        // the caller's memory, read only under the queue's lock
+	done     chan response // receives exactly once
+	delivery *delivery     // set before done receives, or nil
+}
+
+// delivery is a committed batch whose callers are getting their results. If no other batch is in flight, the
+// next one waits for that. Otherwise callers that propose again would just miss it, and form two groups that
+// take turns, with twice the syncs.
+type delivery struct {
+	remaining atomic.Int32
+	deadline  time.Time
 }
 
 func failProposals(proposals []*proposal, o outcome, reason string) {
@@ -48,6 +62,7 @@ type proposalQueue struct {
 	appended int             // the proposals of those batches
 	epoch    int32           // in which they were appended
 	width    int             // how many batches may be in flight
+	delivery *delivery       // for which the next batch waits, or nil
 }
 
 func (n *Node) propose(ctx context.Context, command []byte) response {
@@ -69,7 +84,10 @@ func (n *Node) propose(ctx context.Context, command []byte) response {
 	}
 	select {
 	case resp := <-p.done:
-		p.command = nil
+		if p.delivery != nil && p.delivery.remaining.Add(-1) == 0 {
+			n.wake()
+		}
+		p.command, p.delivery = nil, nil
 		q.reusable.Put(p)
 		return resp
 	case <-ctx.Done():
@@ -97,7 +115,7 @@ func (q *proposalQueue) add(p *proposal) (added, becameDue bool) {
 // Otherwise the first few proposals would use up all fetches, and the rest would wait for a whole round trip.
 func (q *proposalQueue) isBatchDue() bool {
 	if len(q.inFlight) == 0 {
-		return len(q.waiting) > 0
+		return len(q.waiting) > 0 && q.delivery == nil
 	}
 	return len(q.inFlight) < q.width && len(q.waiting)*(q.width-1) >= q.appended
 }
@@ -113,17 +131,23 @@ func (q *proposalQueue) withdraw(p *proposal) bool {
 	return i >= 0
 }
 
-// flush appends the batches that are due, up to width in flight.
-func (q *proposalQueue) flush(w quorum.Writer, width int) {
+// flush appends the batches that are due, up to width in flight. It returns when it must be called again, or
+// the zero time.
+func (q *proposalQueue) flush(w quorum.Writer, width int) time.Time {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if !w.Leading() || w.Epoch() != q.epoch {
 		q.failInFlight("the leader was deposed while it replicated the command")
 	}
 	q.width = width
+	if d := q.delivery; d != nil && d.remaining.Load() > 0 && w.Now().Before(d.deadline) {
+		return d.deadline
+	}
+	q.delivery = nil
 	for q.isBatchDue() {
 		q.appendBatch(w)
 	}
+	return time.Time{}
 }
 
 func (q *proposalQueue) failInFlight(reason string) {
@@ -165,8 +189,19 @@ func (q *proposalQueue) takeCommitted(b *quorum.Batch) (proposals []*proposal) {
 		proposals = q.inFlight[0].proposals
 		q.inFlight = slices.Delete(q.inFlight, 0, 1)
 		q.appended -= len(proposals)
+		if len(q.inFlight) == 0 && len(proposals)+len(q.waiting) > 1 {
+			q.startDelivery(proposals)
+		}
 	}
 	return proposals
+}
+
+func (q *proposalQueue) startDelivery(proposals []*proposal) {
+	q.delivery = &delivery{deadline: time.Now().Add(maxDeliveryWait)}
+	q.delivery.remaining.Store(int32(len(proposals)))
+	for _, p := range proposals {
+		p.delivery = q.delivery
+	}
 }
 
 func (q *proposalQueue) close() {

@@ -59,8 +59,8 @@ func (c *Core) maybePipelineLog(from *peer, r *FetchResponse) {
 		return
 	}
 	c.roundTrips.add(c.now.Sub(from.sentAt) - r.Pipeline.Parked)
-	recordsWaited := len(r.Batches) > 0 && r.Pipeline.Parked < roundTripPerFetch
-	worthwhile := recordsWaited && c.roundTrips.shortest() >= distantRoundTrip
+	busy := len(r.Batches) > 0 && r.Pipeline.Parked < distantRoundTrip
+	worthwhile := busy && c.roundTrips.shortest() >= distantRoundTrip
 	healthy := from.id == c.leader && !r.HasInvalidData && c.lost == EpochEnd{}
 	if !worthwhile || !healthy || !c.mayStartPipeline() {
 		return
