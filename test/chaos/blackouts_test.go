@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/test/cluster/history"
+	"github.com/kalda/kalda/test/hosts"
 	"github.com/kalda/kalda/test/launch"
 	"github.com/kalda/kalda/test/suite"
 )
@@ -97,6 +98,6 @@ func (c *chaos) blackOut(*launch.Kafka) error {
 	}
 	c.hold = time.Duration(c.random.IntN(500)) * time.Millisecond
 	return errors.Join(c.wait(), launch.Each(c.Nodes, (*launch.Kafka).Kill),
-		launch.Each(c.Nodes, func(n *launch.Kafka) error { return controlDisk(n, shutDownDisk) }),
+		launch.Each(c.Nodes, func(n *launch.Kafka) error { return controlDisk(n, hosts.ShutDown) }),
 		launch.Each(c.Nodes, unmount), launch.Each(c.Nodes, boot), launch.Each(c.Nodes, (*launch.Kafka).Launch))
 }

@@ -9,12 +9,12 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 	"time"
 
 	"github.com/kalda/kalda/test/cluster"
 	"github.com/kalda/kalda/test/cluster/history"
+	"github.com/kalda/kalda/test/hosts"
 	"github.com/kalda/kalda/test/launch"
 	"github.com/kalda/kalda/test/suite"
 )
@@ -42,37 +42,25 @@ type chaos struct {
 	settings string        // further lines for each node's configuration
 }
 
-// workVariable passes the work folder to the copy of the test that runs in the namespaces.
-const workVariable = "KALDA_CHAOS_WORK"
-
-func insideNamespaces() bool { return os.Getpid() == 1 && os.Getenv(workVariable) != "" }
-
-// rerunInNamespaces builds the clients, and then runs the same test in new network, mount and PID namespaces. Its
-// hosts, firewall rules, disks and processes exist only there, and vanish with it.
+// rerunInNamespaces first fetches the clients and Apache's jars, because the namespaces have no network for that.
 func rerunInNamespaces(e *suite.Env) error {
-	if os.Geteuid() != 0 {
-		return errors.New("this suite needs root on Linux, for namespaces and loop devices")
+	if *suite.Node == launch.Apache {
+		if _, err := e.Jars("zookeeper"); err != nil {
+			return err
+		}
 	}
-	self, err := os.Executable()
-	if *suite.Node == launch.Apache { // The namespaces have no network for a download.
-		_, errJars := e.Jars("zookeeper")
-		err = errors.Join(err, errJars)
-	}
-	if err := errors.Join(err, cluster.BuildClients(e)); err != nil {
+	if err := cluster.BuildClients(e); err != nil {
 		return err
 	}
-	args := slices.Concat([]string{"unshare", "--net", "--mount", "--pid", "--kill-child", "--mount-proc", self},
-		os.Args[1:], []string{"-test.run=^" + e.T.Name() + "$", "-kalda=" + e.Kalda})
-	return launch.Command(e.Ctx, "", []string{workVariable + "=" + e.Work, "TMPDIR=" + e.Work}, e.Out, args...).Run()
+	return hosts.Rerun(e)
 }
 
 // withChaos starts a cluster under load in the namespaces, and calls run. configure may be nil.
 func withChaos(e *suite.Env, zkMode bool, configure, run func(*chaos)) error {
-	if !insideNamespaces() {
+	if !hosts.Inside() {
 		return rerunInNamespaces(e)
 	}
-	e.Work, e.Keep = os.Getenv(workVariable), true // The outer test removes it, when the disks are unmounted.
-	if err := createNetwork(e); err != nil {
+	if err := hosts.CreateNetwork(e); err != nil {
 		return err
 	}
 	c := &chaos{
@@ -112,7 +100,7 @@ func (c *chaos) configure(n *launch.Kafka) error {
 
 // newDisk gives a node an empty disk, formatted if its mode needs that.
 func (c *chaos) newDisk(n *launch.Kafka) error {
-	if err := createDisk(n); err != nil || c.ZKConnect != "" {
+	if err := hosts.CreateDisk(n.Process, diskBytes); err != nil || c.ZKConnect != "" {
 		return err
 	}
 	return n.Format()
@@ -175,7 +163,7 @@ func catchPlantedBug(e *suite.Env) error {
 	if *suite.Node != launch.Kalda {
 		return errors.New("the bug can be planted only in Kalda")
 	}
-	if !insideNamespaces() {
+	if !hosts.Inside() {
 		const right, wrong = "return p.HW() >= offset &&", "return p.LEO() >= offset &&"
 		if err := usePatchedKalda(e, e.Root+"/internal/kafka/partition/commit.go", right, wrong); err != nil {
 			return err

@@ -20,6 +20,7 @@ import (
 
 	"github.com/kalda/kalda/test/cluster"
 	"github.com/kalda/kalda/test/cluster/history"
+	"github.com/kalda/kalda/test/hosts"
 	"github.com/kalda/kalda/test/launch"
 	"github.com/kalda/kalda/test/suite"
 )
@@ -146,7 +147,7 @@ func (c *chaos) oneWayPartition(n *launch.Kafka) error {
 
 // powerLoss discards what the node had not synced. Its peers see silence, not closed connections.
 func (c *chaos) powerLoss(n *launch.Kafka) error {
-	return errors.Join(partition(n, c.Others(n)...), n.Kill(), controlDisk(n, shutDownDisk), unmount(n),
+	return errors.Join(partition(n, c.Others(n)...), n.Kill(), controlDisk(n, hosts.ShutDown), unmount(n),
 		c.wait(),
 		boot(n), c.heal(), n.Launch())
 }
@@ -154,12 +155,12 @@ func (c *chaos) powerLoss(n *launch.Kafka) error {
 // killAllWithPowerLoss kills every node, and one loses power too. It comes back last, as the last member of
 // each ISR, and must not be elected over the two that kept their data.
 func (c *chaos) killAllWithPowerLoss(n *launch.Kafka) error {
-	return errors.Join(launch.Each(c.Nodes, (*launch.Kafka).Kill), controlDisk(n, shutDownDisk), unmount(n), boot(n),
+	return errors.Join(launch.Each(c.Nodes, (*launch.Kafka).Kill), controlDisk(n, hosts.ShutDown), unmount(n), boot(n),
 		launch.Each(c.Others(n), (*launch.Kafka).Launch), c.wait(), n.Launch())
 }
 
 func (c *chaos) stalledDisk(n *launch.Kafka) error {
-	return errors.Join(controlDisk(n, freezeDisk), c.wait(), controlDisk(n, thawDisk))
+	return errors.Join(controlDisk(n, hosts.Freeze), c.wait(), controlDisk(n, hosts.Thaw))
 }
 
 // fullDisk lets the node exit, as it may when it cannot write metadata. If it stays, it must recover.
@@ -191,7 +192,7 @@ func (c *chaos) awaitRecoveryOrExit(n *launch.Kafka, onExit func() error) error 
 // failedDisk fails all I/O of a running node. The others must take over before its host is rebooted.
 func (c *chaos) failedDisk(n *launch.Kafka) error {
 	n.ExitExpected = true
-	err := errors.Join(controlDisk(n, shutDownDisk), c.AwaitProgress())
+	err := errors.Join(controlDisk(n, hosts.ShutDown), c.AwaitProgress())
 	_ = n.Kill() // it may have exited
 	return errors.Join(err, unmount(n), boot(n), n.Launch())
 }

@@ -51,25 +51,6 @@ func readFile(t *testing.T, path string) string {
 	return string(text)
 }
 
-// block is a fenced block as a reader copies it, without the indentation of its list item.
-type block struct {
-	line int
-	text string
-}
-
-var fenced = regexp.MustCompile("(?ms)^( *)```(\\w*)\n(.*?)^ *```$")
-
-func blocks(page, language string) (found []block) {
-	for _, at := range fenced.FindAllStringSubmatchIndex(page, -1) {
-		indent, label, body := page[at[2]:at[3]], page[at[4]:at[5]], page[at[6]:at[7]]
-		if label == language {
-			text := strings.ReplaceAll("\n"+body, "\n"+indent, "\n")[1:]
-			found = append(found, block{strings.Count(page[:at[0]], "\n") + 1, text})
-		}
-	}
-	return found
-}
-
 // step is one line of a script.
 type step struct {
 	where          string // the line of its block in the page, or else its own line
