@@ -30,6 +30,7 @@ const (
 	kerberos   = java + " keytool krb5kdc kadmin.local kinit"
 	scripts    = "root unshare ip ss nft curl jq"
 	reader     = "root unshare nsenter ip curl rsync openssl make kcat"
+	lifecycle  = "root unshare ip mkfs.ext4 curl prometheus"
 	systemd    = "root unshare nsenter setpriv ip curl systemctl"
 )
 
@@ -122,6 +123,9 @@ var suites = []spec{
 	tests("manual", "test/manual", "(Pages|MetricsPage)", reader, "the shell blocks of the manual work as printed, and its metrics exist").
 		ifShort("Pages"),
 	tests("previous-manual", "test/manual", "PreviousPages", reader, "so do those of the previous release's manual; -short: its tutorial, and the pages whose blocks have changed"),
+
+	tests("lifecycle", "test/lifecycle", "Life", lifecycle+" git", "the cluster of kalda init lives through the manual's procedures in a seed's order, under load"),
+	tests("lifecycle-oracles", "test/lifecycle", "Oracles", lifecycle, "that suite notices a loss, a failed client, an alert and a stranger"),
 
 	tests("behaviour", "test/released/behaviour", "Replay", scripts, "scripts and programs get the results that each release gave them"),
 	tests("record-behaviour", "test/released/behaviour", "Record", scripts+" git", "records those results again, from each release's code"),
@@ -237,7 +241,7 @@ var groups = []group{
 	{"faults", "disk-faults memory-limit", ""},
 	{"canaries", "canaries-kafka canaries-zookeeper", ""},
 	// The longest come first, so that the jobs end at about the same time.
-	{"ci", "zkmode kubernetes chart clock-jumps chaos mixed mirror failover console flink spring smoke recipes security differential zk-mixed linearizability curator-tests drills containers backup backup-file streams-backups behaviour manual previous-manual balancing tiered memory-cgroup avro raftkv start-scripts", ""},
+	{"ci", "zkmode kubernetes lifecycle chart clock-jumps chaos mixed mirror failover console flink spring smoke recipes security differential zk-mixed linearizability curator-tests drills containers backup backup-file streams-backups behaviour manual previous-manual balancing tiered memory-cgroup avro raftkv start-scripts", ""},
 }
 
 // choose returns the suites that the names stand for, each once.

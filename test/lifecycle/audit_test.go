@@ -1,0 +1,104 @@
+//go:build processes
+
+package lifecycle
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sr"
+)
+
+// audit checks that the site holds a history's records, schemas and committed offsets.
+func (s *site) audit(want history) error {
+	stored, err := s.readRecords()
+	if err != nil {
+		return err
+	}
+	return errors.Join(want.writes.checkStored(stored), s.checkSchemas(want), s.checkCommits(want))
+}
+
+// readRecords reads both topics up to their last stable offsets.
+func (s *site) readRecords() (contents, error) {
+	ctx, cancel := context.WithTimeout(s.Ctx, clientLimit)
+	defer cancel()
+	client := s.newClient(alice, kgo.KeepControlRecords(), kgo.FetchMaxWait(200*time.Millisecond))
+	defer client.Close()
+	admin := kadm.NewClient(client)
+	starts, errStarts := admin.ListStartOffsets(ctx, orders, payments)
+	ends, errEnds := admin.ListCommittedOffsets(ctx, orders, payments)
+	if err := errors.Join(errStarts, errEnds, starts.Error(), ends.Error()); err != nil {
+		return nil, fmt.Errorf("listing the offsets: %w", err)
+	}
+	unread := map[partition]int64{}
+	ends.Each(func(end kadm.ListedOffset) {
+		if end.Offset > starts[end.Topic][end.Partition].Offset {
+			unread[partition{end.Topic, end.Partition}] = end.Offset
+		}
+	})
+	client.AddConsumeTopics(orders, payments)
+	stored := contents{}
+	for len(unread) > 0 {
+		fetches := client.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			return nil, fmt.Errorf("reading up to %v: %w", unread, err)
+		}
+		for _, r := range fetches.Records() {
+			at := positionOf(r)
+			if !r.Attrs.IsControl() {
+				stored[string(r.Key)] = append(stored[string(r.Key)], at)
+			}
+			if at.offset+1 >= unread[at.partition] {
+				delete(unread, at.partition)
+			}
+		}
+	}
+	return stored, nil
+}
+
+func (n *node) readSchemas() (map[int]string, error) {
+	stored := map[int]string{}
+	return stored, n.withRegistry(alice, func(registry *sr.Client) error {
+		all, err := registry.AllSchemas(n.site.Ctx)
+		for _, version := range all {
+			stored[version.ID] = version.Schema.Schema
+		}
+		return err
+	})
+}
+
+func (s *site) checkSchemas(want history) error {
+	var faults []string
+	for _, n := range s.members() {
+		stored, err := n.readSchemas()
+		if err != nil {
+			return err
+		}
+		for id, registered := range want.schemas {
+			if stored[id] != registered {
+				faults = append(faults, fmt.Sprintf("%s has lost schema %d, and has %q", n.Name, id, stored[id]))
+			}
+		}
+	}
+	return summarize(faults)
+}
+
+func (s *site) checkCommits(want history) error {
+	client := s.newClient(alice)
+	defer client.Close()
+	stored, err := kadm.NewClient(client).FetchOffsets(s.Ctx, group)
+	if err != nil {
+		return fmt.Errorf("fetching the group's offsets: %w", err)
+	}
+	var faults []string
+	for p, offset := range want.commits {
+		if got := stored[p.topic][p.index].At; got < offset {
+			faults = append(faults, fmt.Sprintf("the group committed %v, but is back at %d", position{p, offset}, got))
+		}
+	}
+	return summarize(faults)
+}

@@ -1,0 +1,104 @@
+//go:build processes
+
+package lifecycle
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"regexp"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/kalda/kalda/test/suite"
+)
+
+// The ports of a node that kalda init has configured.
+const (
+	clientPort      = "9092"
+	replicationPort = "9091"
+	quorumPort      = "9093"
+	consolePort     = "9404"
+	registryPort    = "8081"
+)
+
+// clientLimit is how long a client may retry one operation. It is the default of Java's consumer and admin client.
+const clientLimit = time.Minute
+
+func (s *site) passwordOf(user string) string {
+	if user != "admin" {
+		return user + "-secret"
+	}
+	profile, err := os.ReadFile(s.path("admin.properties"))
+	suite.Must(s.T, err)
+	return string(regexp.MustCompile(`password="(.*)"`).FindSubmatch(profile)[1])
+}
+
+func login(user, password string) kgo.Opt {
+	return kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha512Mechanism())
+}
+
+// dial trusts only the authorities that the site's ca.crt holds now.
+func (s *site) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	authorities, err := os.ReadFile(s.path("ca.crt"))
+	if err != nil {
+		return nil, err
+	}
+	config := &tls.Config{RootCAs: x509.NewCertPool()}
+	config.RootCAs.AppendCertsFromPEM(authorities)
+	dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: 10 * time.Second}, Config: config}
+	return dialer.DialContext(ctx, network, address)
+}
+
+func (s *site) newClient(user string, options ...kgo.Opt) *kgo.Client {
+	var seeds []string
+	for _, n := range s.members() {
+		seeds = append(seeds, n.address(clientPort))
+	}
+	client, err := kgo.NewClient(append(options,
+		kgo.SeedBrokers(seeds...), kgo.Dialer(s.dial), login(user, s.passwordOf(user)), kgo.ClientID(user),
+		kgo.MetadataMinAge(250*time.Millisecond), kgo.RetryTimeout(clientLimit),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
+	suite.Must(s.T, err)
+	return client
+}
+
+// newWebClient connects anew for each request, and so checks the server's certificate each time.
+func (s *site) newWebClient() *http.Client {
+	transport := &http.Transport{DialTLSContext: s.dial, DisableKeepAlives: true}
+	return &http.Client{Transport: transport, Timeout: clientLimit}
+}
+
+func (n *node) withRegistry(user string, request func(*sr.Client) error) error {
+	client, err := sr.NewClient(sr.URLs("https://"+n.address(registryPort)),
+		sr.HTTPClient(n.site.newWebClient()), sr.BasicAuth(user, n.site.passwordOf(user)))
+	if err == nil {
+		err = request(client)
+	}
+	if err != nil {
+		return fmt.Errorf("the registry of %s: %w", n.Name, err)
+	}
+	return nil
+}
+
+// withRegistry tries each node once, as a serializer does with its URLs. A status below 500 is final.
+func (s *site) withRegistry(user string, first int, request func(*sr.Client) error) (failures error) {
+	nodes := s.members()
+	for i := range nodes {
+		err := nodes[(first+i)%len(nodes)].withRegistry(user, request)
+		refusal, answered := errors.AsType[*sr.ResponseError](err)
+		if err == nil || answered && refusal.StatusCode < http.StatusInternalServerError {
+			return err
+		}
+		failures = errors.Join(failures, err)
+	}
+	return failures
+}

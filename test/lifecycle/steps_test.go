@@ -1,0 +1,149 @@
+//go:build processes
+
+package lifecycle
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+
+	"github.com/kalda/kalda/test/hosts"
+	"github.com/kalda/kalda/test/suite"
+)
+
+func (l *life) upgrade() {
+	nodes := l.cluster.members()
+	for _, i := range l.random.Perm(len(nodes)) {
+		nodes[i].install(l.Kalda)
+		nodes[i].stop()
+		nodes[i].start()
+	}
+}
+
+// addBroker adds a node that is, for half of the seeds, a voter too.
+func (l *life) addBroker() {
+	s := l.cluster
+	n := s.newMachine(4, l.random.IntN(2) == 0)
+	if n.voter {
+		s.run(addNode.with("--voter"))
+	} else {
+		s.run(addNode)
+	}
+	n.format()
+	n.start()
+	s.setMembers(append(slices.Clip(s.members()), n))
+	s.monitor.reload()
+	s.admin(balance)
+	if len(n.replicas()) == 0 {
+		l.T.Fatalf("%s has got no replica of %s", n.Name, payments)
+	}
+	l.await(s.checkVoters)
+}
+
+// drainBroker removes any node that leaves three voters.
+func (l *life) drainBroker() {
+	s := l.cluster
+	nodes := s.members()
+	n := nodes[len(nodes)-1]
+	if n.voter {
+		n = nodes[l.random.IntN(len(nodes))]
+	}
+	s.admin(planDrain.set("BROKER", n.id))
+	s.admin(drain.set("BROKER", n.id))
+	n.stop()
+	s.setMembers(slices.DeleteFunc(slices.Clone(nodes), func(other *node) bool { return other == n }))
+	s.admin(unregister.set("BROKER", n.id))
+	s.run(removeNode.naming("kafka4", n.Name))
+	s.monitor.reload()
+	l.await(s.checkVoters)
+}
+
+var voterRow = regexp.MustCompile(`(?m)^(\d+)\s+(\S+)\s.*\s(?:Leader|Follower)\s*$`)
+
+// checkVoters passes if the quorum consists of the voters' present disks.
+func (s *site) checkVoters() error {
+	var got, want []string
+	for _, row := range voterRow.FindAllStringSubmatch(s.admin(listVoters), -1) {
+		got = append(got, row[1]+" "+row[2])
+	}
+	for _, n := range s.voters() {
+		want = append(want, fmt.Sprint(n.id, " ", n.directoryID()))
+	}
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
+		return fmt.Errorf("the voters are %q, want %q", got, want)
+	}
+	return nil
+}
+
+// changeRetention goes from 90 to 30 days. The records of 60 days must go, and those of 20 days stay in the ledger.
+func (l *life) changeRetention() {
+	l.cluster.admin(setRetention)
+	l.await(func() error {
+		stored, err := l.cluster.readRecords()
+		for _, key := range l.expiring {
+			if len(stored[key]) > 0 {
+				return fmt.Errorf("%s has outlived the retention", key)
+			}
+		}
+		return err
+	})
+	for _, key := range l.expiring {
+		l.ledger.edit(key, func(w *write) { w.outcome = unknown })
+	}
+}
+
+func (l *life) renewCertificates() { l.changeCertificates(renew) }
+func (l *life) trustAuthority()    { l.changeCertificates(renewTrust) }
+func (l *life) signWithAuthority() { l.changeCertificates(renewSign) }
+
+func (l *life) retireAuthority() {
+	s := l.cluster
+	l.changeCertificates(renewRetire)
+	s.strangers = append(s.strangers, l.oldNode)
+}
+
+// changeCertificates ends with the restart of one node. Open connections would hide a certificate that is refused.
+func (l *life) changeCertificates(c command) {
+	s := l.cluster
+	s.run(c)
+	nodes := s.members()
+	for _, i := range l.random.Perm(len(nodes)) {
+		suite.Must(l.T, l.Run(nodes[i].Dir, nil, "cp", "-r", s.path(nodes[i].Name, "tls"), "config"))
+	}
+	s.monitor.reload()
+	for _, n := range nodes {
+		l.await(n.checkPresented)
+	}
+	n := nodes[l.random.IntN(len(nodes))]
+	n.stop()
+	n.start()
+}
+
+func (l *life) replaceDisk() {
+	s := l.cluster
+	voters := s.voters()
+	n := voters[l.random.IntN(len(voters))]
+	n.stop()
+	suite.Must(l.T, hosts.Unmount(n.Process), hosts.CreateDisk(n.Process, diskBytes))
+	s.run(replaceNode.naming("kafka3", n.Name))
+	n.format()
+	n.start()
+	l.await(s.checkVoters)
+}
+
+// cutPower is not planned: until the cluster has recovered, clients may fail and alerts may fire.
+func (l *life) cutPower() {
+	l.cluster.cutPower()
+	l.cluster.recover()
+	l.await(l.load.progress())
+	if err := l.load.failures.take(); err != nil {
+		l.logf("excused by the outage: %v", err)
+	}
+}
+
+// recover starts the servers after a power cut, and waits for the end of its alerts.
+func (s *site) recover() {
+	s.startAll()
+	s.monitor.excuseOutage()
+}
