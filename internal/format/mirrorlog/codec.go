@@ -135,7 +135,11 @@ func (p Promotion) Encode() []byte {
 		b = kbin.AppendVarlong(b, e.Source)
 	}
 	b = kbin.AppendUuid(b, p.SourceID)
-	return kbin.AppendBool(b, p.Diverged)
+	b = kbin.AppendBool(b, p.Diverged)
+	for _, e := range ends {
+		b = kbin.AppendVarlong(b, e.Unstable)
+	}
+	return b
 }
 
 // DecodePromotion decodes a value of KindPromotion.
@@ -150,6 +154,9 @@ func DecodePromotion(value []byte) (Promotion, error) {
 		}
 		if len(r.Src) > 0 {
 			p.SourceID, p.Diverged = r.Uuid(), r.Bool()
+			for i := range p.Ends {
+				p.Ends[i].Unstable = r.Varlong()
+			}
 		}
 		return p
 	})

@@ -18,7 +18,7 @@ var (
 	checkpoint = Checkpoint{id, 1, Batch{2, -1, 3, 4, 5}, 6, true, 7, 8}
 	stop       = Stop{id, "c", "m", 1}
 	promotion  = Promotion{
-		id, "c", time.UnixMilli(1), true, time.UnixMilli(2), time.UnixMilli(3), 4, []Ends{{5, -1}}, id, true,
+		id, "c", time.UnixMilli(1), true, time.UnixMilli(2), time.UnixMilli(3), 4, []Ends{{5, -1, 2}}, id, true,
 	}
 )
 
@@ -51,7 +51,7 @@ func TestStoredFormat(t *testing.T) {
 	checkFormat(t, status, DecodeStatus, head+"020004060802630270 026f0a")
 	checkFormat(t, checkpoint, DecodeCheckpoint, head+"0204010600000004000000050c010e 10")
 	checkFormat(t, stop, DecodeStop, head+"0263026d02")
-	checkFormat(t, promotion, DecodePromotion, head+"02630204060108020a01 "+head[2:]+"01")
+	checkFormat(t, promotion, DecodePromotion, head+"02630204060108020a01 "+head[2:]+"0104")
 }
 
 func TestLaterVersionIsRefused(t *testing.T) {

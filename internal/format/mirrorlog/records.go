@@ -125,4 +125,8 @@ type Promotion struct {
 }
 
 // Ends are a partition's log ends on both sides. Source is -1 if it is unknown.
-type Ends struct{ Copy, Source int64 }
+type Ends struct {
+	Copy, Source int64
+	// Unstable counts the copy's offsets from its first open transaction on. Release 0.4.0 does not write it.
+	Unstable int64
+}

@@ -155,13 +155,19 @@ func (s *session) undecided(topics []*topic) []*topic {
 // marker has taken an offset of the source. The record also keeps mirrors away, and lets a repeated command
 // give the same report.
 func (s *session) release(ctx context.Context, topics []*topic, copies sealedCopies, failover bool) error {
+	var firstOpen map[mirror.Partition]int64
 	if failover {
-		s.reportTornTransactions(ctx, s.undecided(topics))
+		firstOpen = s.reportTornTransactions(ctx, s.undecided(topics))
 		s.reportSkippedWork(s.undecided(topics))
 	}
 	var decisions, checkpoints, statuses []batch.Record
 	for _, t := range s.undecided(topics) {
 		done := t.promotion(copies, failover)
+		for i, p := range t.partitions {
+			if first, found := firstOpen[p.Partition]; found {
+				done.Ends[i].Unstable = done.Ends[i].Copy - first
+			}
+		}
 		key := mirror.Partition{Topic: t.Name}
 		decisions = append(decisions, journalRecord(mirrorlog.KindPromotion, key, done.Encode()))
 	}

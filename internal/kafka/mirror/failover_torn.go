@@ -17,7 +17,8 @@ const markerClockSkew = 5 * time.Second
 
 // reportTornTransactions names the producers with a transaction that is open in some copy, or that ended
 // after the slowest copy had last caught up. Consumers may have read their commits, so those must stay.
-func (s *session) reportTornTransactions(ctx context.Context, topics []*topic) {
+// It returns the offset of each partition's first open transaction.
+func (s *session) reportTornTransactions(ctx context.Context, topics []*topic) map[mirror.Partition]int64 {
 	partitions := partitionsOf(topics)
 	var names []mirror.Partition
 	for _, p := range partitions {
@@ -29,7 +30,12 @@ func (s *session) reportTornTransactions(ctx context.Context, topics []*topic) {
 	}
 	wholeUntilMs := caughtUp(partitions).Add(-markerClockSkew).UnixMilli()
 	doubts := cut.Doubts{}
+	firstOpen := map[mirror.Partition]int64{}
 	for _, p := range producers {
+		first, found := firstOpen[p.Partition]
+		if p.OpenFrom >= 0 && (!found || p.OpenFrom < first) {
+			firstOpen[p.Partition] = p.OpenFrom
+		}
 		if p.OpenFrom >= 0 || p.LastMs >= wholeUntilMs {
 			doubts.Add(p.ID-mirrortag.ProducerIDShift, p.Partition, p.OpenFrom)
 		}
@@ -37,6 +43,7 @@ func (s *session) reportTornTransactions(ctx context.Context, topics []*topic) {
 	for _, line := range cut.Describe(doubts.Sorted()) {
 		s.noticef("In the copy, %s.", line)
 	}
+	return firstOpen
 }
 
 // reportSkippedWork names the topics that the groups' positions have not waited for.

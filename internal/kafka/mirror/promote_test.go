@@ -144,6 +144,7 @@ func TestFailover_SaysWhatMayBeLost(t *testing.T) {
 			copiedAt.Sub(got.CaughtUp).Abs() > 5*time.Second || copiedAt.Sub(got.Groups).Abs() > 5*time.Second {
 			p.Fatalf("%+v", got)
 		}
+		expect(p, "offsets of the aborted transaction", got.Partitions[0].Unstable, 1)
 		p.to.Produce("t", 0, "new")
 		expect(p, "records", p.to.values("t"), "a b c new")
 		expect(p, "group", p.to.committed("g", "t").At, 2)

@@ -70,6 +70,9 @@ type PartitionReport struct {
 	SourceEnd int64        `json:"sourceEnd"` // -1 if it is unknown
 	Cause     mirror.Cause `json:"cause,omitempty"`
 	Stopped   string       `json:"stopped,omitempty"` // the cause in words
+
+	// Unstable counts the offsets before End among which a failover has aborted transactions.
+	Unstable int64 `json:"unstableOffsets,omitempty"`
 }
 
 // Stopped returns the stopped partitions.
@@ -179,7 +182,7 @@ func (t *topic) report(facts mirror.Selected) TopicReport {
 		r.Promoted, r.Failover, r.Aborted = done.Time, done.Failover, done.Aborted
 		r.CaughtUp, r.Groups = done.CaughtUp, done.Groups
 		for i, ends := range facts.PromotedEnds() {
-			entry := PartitionReport{Partition: int32(i), End: ends.Copy, SourceEnd: ends.Source}
+			entry := PartitionReport{Partition: int32(i), End: ends.Copy, SourceEnd: ends.Source, Unstable: ends.Unstable}
 			r.Partitions = append(r.Partitions, entry)
 			r.Lag += max(ends.Source-ends.Copy, 0)
 		}

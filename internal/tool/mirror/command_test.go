@@ -70,7 +70,7 @@ var (
 		{
 			Name: "b", State: mirror.StatePromoted, Failover: true, Promoted: noon, Aborted: 2,
 			CaughtUp: noon.Add(-time.Minute), Groups: noon.Add(-time.Hour),
-			Partitions: []mirror.PartitionReport{{End: 5, SourceEnd: 9}, {Partition: 1, End: 2, SourceEnd: 2}},
+			Partitions: []mirror.PartitionReport{{End: 5, SourceEnd: 9, Unstable: 3}, {Partition: 1, End: 2, SourceEnd: 2}},
 		},
 	}}
 )
@@ -80,7 +80,8 @@ func TestReportNamesCausesAndLosses(t *testing.T) {
 	printReport(&out, example, noon)
 	expectTexts(t, out.String(), "a-0 is stopped at offset 3 (source-expired): why.", "--accept-gap", "No mirror is running",
 		"after 2030-01-01T11:59:00Z, 1m0s before", "b-0: offsets 5 to 8", "b-1: any offsets from 2 on",
-		" ? ", "2 open transactions", "commits after 2030-01-01T11:00:00Z")
+		" ? ", "2 open transactions", "commits after 2030-01-01T11:00:00Z",
+		"b-0: transactions within offsets 2 to 4")
 }
 
 func TestProgressAndMetrics(t *testing.T) {

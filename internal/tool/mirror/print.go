@@ -146,6 +146,10 @@ func printLosses(w io.Writer, t mirror.TopicReport, failover time.Time) {
 		} else {
 			fmt.Fprintf(w, "  %s-%d: any offsets from %d on.\n", t.Name, p.Partition, p.End)
 		}
+		if p.Unstable > 0 {
+			fmt.Fprintf(w, "  %s-%d: transactions within offsets %d to %d, which the source may have committed.\n",
+				t.Name, p.Partition, p.End-p.Unstable, p.End-1)
+		}
 	}
 	if t.Aborted > 0 {
 		fmt.Fprintf(w, "  Aborted: %s, counted in each partition.\n", cli.CountOf(int(t.Aborted), "open transaction"))
