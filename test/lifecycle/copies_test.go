@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"regexp"
+	"slices"
 	"strconv"
 	"syscall"
 	"time"
@@ -57,11 +58,16 @@ func (l *life) failOverAndBack() {
 	mirror := l.serve("mirror", l.inFull(keepStandby))
 	copied := l.ledger.snapshot()
 	l.await(func() error { return standby.audit(copied) })
-	standby.judgeAlerts(time.Now())
+	standby.monitor.awaitQuiet(time.Now())
 	l.run(rehearse)
+	if l.random.IntN(2) == 0 { // Otherwise the mirror is rarely behind.
+		suite.Must(l.T, mirror.Signal(syscall.SIGSTOP))
+		l.await(l.load.progress())
+	}
 	suite.Must(l.T, l.load.failures.take(), l.cluster.monitor.checkNoneFired())
 
 	l.cluster.cutPower()
+	suite.Must(l.T, mirror.Signal(syscall.SIGCONT))
 	l.load.abandon()
 	suite.Must(l.T, l.load.violations.take())
 	atOutage := l.ledger.snapshot()
@@ -107,15 +113,15 @@ func (l *life) forgetUncopied(standby *site, seen history) (uncopied writes) {
 func checkListed(uncopied writes, status string) error {
 	var faults []string
 	for key, w := range uncopied {
-		line := regexp.MustCompile(fmt.Sprintf(`%s-%d: only the source has offsets (\d+) to (\d+)`, w.topic, w.index))
-		if match := line.FindStringSubmatch(status); match != nil {
+		line := regexp.MustCompile(fmt.Sprintf(`%s-%d: .*offsets (\d+) to (\d+)`, w.topic, w.index))
+		covers := func(match []string) bool {
 			first, _ := strconv.ParseInt(match[1], 10, 64)
 			last, _ := strconv.ParseInt(match[2], 10, 64)
-			if first <= w.offset && w.offset <= last {
-				continue
-			}
+			return first <= w.offset && w.offset <= last
 		}
-		faults = append(faults, fmt.Sprintf("%s is lost: the status does not list %v", key, w.position))
+		if !slices.ContainsFunc(line.FindAllStringSubmatch(status, -1), covers) {
+			faults = append(faults, fmt.Sprintf("%s is lost: the status does not list %v", key, w.position))
+		}
 	}
 	return summarize(faults)
 }

@@ -116,8 +116,10 @@ func live(t *testing.T) {
 		l.logf("step %s", s.name)
 		s.take(l)
 		l.judge()
+		if l.cluster.monitor.excusedElections == 0 { // The doctor warns of those for 15 minutes.
+			l.cluster.admin(doctor)
+		}
 	}
-	l.cluster.admin(doctor)
 	l.stopLoad()
 	all := l.ledger.snapshot()
 	l.await(func() error { return l.cluster.audit(all) })
@@ -134,22 +136,17 @@ func (l *life) judge() {
 	s := l.load.site
 	ended := time.Now()
 	progress := l.load.progress()
+	suite.Must(l.T, s.checkStrangers())
 	l.await(func() error {
 		suite.Must(l.T, l.load.failures.take(), l.load.violations.take())
 		return progress()
 	})
+	s.monitor.awaitQuiet(ended)
 	want := l.ledger.snapshot()
 	l.await(func() error { return s.audit(want) })
 	l.await(func() error { return l.ledger.snapshot().writes.asOf(ended).checkConsumed() })
-	suite.Must(l.T, s.checkStrangers())
-	s.judgeAlerts(ended)
+	suite.Must(l.T, s.monitor.checkNoneFired())
 	suite.Must(l.T, l.load.failures.take(), l.load.violations.take())
-}
-
-// judgeAlerts requires that no alert has fired, and that none stays pending after that time.
-func (s *site) judgeAlerts(since time.Time) {
-	s.monitor.awaitQuiet(since)
-	suite.Must(s.T, s.monitor.checkNoneFired())
 }
 
 func (l *life) stopLoad() {

@@ -59,10 +59,10 @@ type load struct {
 func startLoad(s *site, ledger *ledger) *load {
 	l := &load{site: s, ledger: ledger, knownSchemas: map[int]bool{}}
 	l.applications = []*application{
-		{name: "producer", pause: 300 * time.Millisecond, connect: l.newProducer, operate: l.order},
-		{name: "transactions", pause: 500 * time.Millisecond, connect: l.newTill, operate: l.pay},
-		{name: "group", pause: 500 * time.Millisecond, connect: l.newConsumer, operate: l.consume},
-		{name: "schemas", pause: 1500 * time.Millisecond, connect: l.newProducer, operate: l.register},
+		{name: "producer", pause: 500 * time.Millisecond, connect: l.newProducer, operate: l.order},
+		{name: "transactions", pause: 700 * time.Millisecond, connect: l.newTill, operate: l.pay},
+		{name: "group", pause: time.Second, connect: l.newConsumer, operate: l.consume},
+		{name: "schemas", pause: 2 * time.Second, connect: l.newProducer, operate: l.register},
 	}
 	operations, interrupt := context.WithCancel(s.Ctx)
 	loops, finish := context.WithCancel(operations)

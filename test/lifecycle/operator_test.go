@@ -35,6 +35,9 @@ func newOperator(e *suite.Env) *operator {
 	os.Clearenv() // No proxy, profile or credential may reach a command. This process runs only this test.
 	e.T.Setenv("PATH", path)
 	e.T.Setenv("HOME", e.Work)
+	// Many processes share the cores. With one thread and fewer collections each, they need less CPU time.
+	e.T.Setenv("GOMAXPROCS", "1")
+	e.T.Setenv("GOGC", "400")
 	return &operator{e}
 }
 

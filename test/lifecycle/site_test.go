@@ -106,6 +106,11 @@ func (n *node) format() {
 	suite.Must(s.T, s.Run(n.Dir, nil, slices.Concat(n.Wrapper, s.shell(n.Name, formatNode))...))
 }
 
+// receive copies a part of the node's folder to its machine again.
+func (n *node) receive(name string) {
+	suite.Must(n.site.T, n.site.Run(n.Dir, nil, "cp", "-r", n.site.path(n.Name, name), "config"))
+}
+
 func (n *node) launch() { suite.Must(n.site.T, n.Spawn(nil, n.site.shell(n.Name, startNode)...)) }
 
 // start starts the server, and waits until it is ready. Strangers try it meanwhile.

@@ -54,6 +54,9 @@ func (l *life) drainBroker() {
 	s.setMembers(slices.DeleteFunc(slices.Clone(nodes), func(other *node) bool { return other == n }))
 	s.admin(unregister.set("BROKER", n.id))
 	s.run(removeNode.naming("kafka4", n.Name))
+	for _, other := range s.members() {
+		other.receive("server.properties")
+	}
 	s.monitor.reload()
 	l.await(s.checkVoters)
 }
@@ -109,7 +112,7 @@ func (l *life) changeCertificates(c command) {
 	s.run(c)
 	nodes := s.members()
 	for _, i := range l.random.Perm(len(nodes)) {
-		suite.Must(l.T, l.Run(nodes[i].Dir, nil, "cp", "-r", s.path(nodes[i].Name, "tls"), "config"))
+		nodes[i].receive("tls")
 	}
 	s.monitor.reload()
 	for _, n := range nodes {

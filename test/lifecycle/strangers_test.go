@@ -15,6 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/test/launch"
 )
 
 // stranger is somebody who must learn nothing about the orders. It may have a login, or a certificate.
@@ -51,15 +53,14 @@ func (s *site) certificate(kind string) []tls.Certificate {
 }
 
 // checkStrangers tries each stranger on each node. A port that is closed proves nothing, and is an error too.
-func (s *site) checkStrangers() (faults error) {
-	for _, who := range s.strangers {
-		for _, n := range s.members() {
-			for _, port := range who.ports {
-				faults = errors.Join(faults, who.try(s.Ctx, n, port))
-			}
+func (s *site) checkStrangers() error {
+	return launch.Each(s.members(), func(n *node) (faults error) {
+		for _, who := range s.strangers {
+			err := launch.Each(who.ports, func(port string) error { return who.try(s.Ctx, n, port) })
+			faults = errors.Join(faults, err)
 		}
-	}
-	return faults
+		return faults
+	})
 }
 
 // watchStart has the strangers try a node until ctx ends. A node that starts does not know the ACLs yet.
