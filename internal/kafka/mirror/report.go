@@ -182,7 +182,8 @@ func (t *topic) report(facts mirror.Selected) TopicReport {
 		r.Promoted, r.Failover, r.Aborted = done.Time, done.Failover, done.Aborted
 		r.CaughtUp, r.Groups = done.CaughtUp, done.Groups
 		for i, ends := range facts.PromotedEnds() {
-			entry := PartitionReport{Partition: int32(i), End: ends.Copy, SourceEnd: ends.Source, Unstable: ends.Unstable}
+			entry := PartitionReport{Partition: int32(i), End: ends.Copy, SourceEnd: ends.Source}
+			entry.Unstable = ends.Unstable
 			r.Partitions = append(r.Partitions, entry)
 			r.Lag += max(ends.Source-ends.Copy, 0)
 		}
