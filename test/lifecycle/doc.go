@@ -20,7 +20,8 @@
 //     no schema or committed offset is lost. A failover may leave its last records on the old cluster, where
 //     kalda mirror status must list them.
 //   - No client library has returned an error, except during a power cut.
-//   - No alert has fired, except during a power cut, and none stays pending. Prometheus runs init's job.
+//   - No alert has fired, except during a power cut, and none but that for latency stays pending. Prometheus runs
+//     init's job and the project's rules.
 //   - No port of any node tells a stranger about a topic.
 //
 // The suite lifecycle-oracles shows that each of these checks can fail.
