@@ -79,6 +79,7 @@ var intendedDifferences = map[string]string{
 	"broker_1.txt kalda.console.enable":                         "ours",
 	"broker_1.txt kalda.http.plaintext.login.enable":            "ours",
 	"broker_1.txt kalda.http.pprof.enable":                      "ours",
+	"broker_1.txt kalda.http.anonymous.enable":                  "ours",
 	"broker_1.txt kalda.http.ssl.enable":                        "ours",
 	"broker_1.txt kalda.metrics.topics.in.totals":               "ours",
 	"broker_1.txt kalda.metrics.detail":                         "ours",

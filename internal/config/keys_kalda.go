@@ -96,6 +96,11 @@ var kaldaKeys = []Key{
 			"If false, only timeouts detect a dead node, as in Apache Kafka.",
 	},
 	{
+		Name: "kalda.http.anonymous.enable", Type: Boolean, Default: "false",
+		Doc: "Whether the web console, /metrics and the schema registry serve User:ANONYMOUS even though a listener authenticates. " +
+			"It is for clusters in which only the nodes authenticate. ACLs still apply.",
+	},
+	{
 		Name: "kalda.http.listener", Type: Str, Valid: "word", Default: "",
 		Doc: "Address of the web console, /metrics, /health/live and /health/ready, as host:port. If empty, they are not served.",
 	},

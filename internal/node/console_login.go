@@ -67,8 +67,11 @@ func (n *Node) anonymousUser(client netip.Addr) *access.User {
 }
 
 // needsLogin reports whether any listener of this node or of a broker authenticates its clients. A TLS
-// listener that only other nodes have is assumed to do so.
+// listener that only other nodes have is assumed to do so. The operator may waive the login.
 func (n *Node) needsLogin() bool {
+	if n.cfg.Bool(setting.KaldaHTTPAnonymousEnable) {
+		return false
+	}
 	own := map[string]int16{}
 	for _, l := range n.Listeners() {
 		onlyEncrypts := l.Protocol == config.SSL &&

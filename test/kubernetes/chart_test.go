@@ -4,6 +4,7 @@ package kubernetes
 
 import (
 	"encoding/json"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -18,6 +20,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/kalda/kalda/internal/format/textfile"
+	"github.com/kalda/kalda/internal/security/certs/certtest"
 	"github.com/kalda/kalda/internal/version"
 	"github.com/kalda/kalda/test/containers/engine"
 	"github.com/kalda/kalda/test/kubernetes/kubeapi"
@@ -103,13 +106,23 @@ func TestChart(t *testing.T) {
 						t.Error("the alerts differ from the shipped ones")
 					}
 				case "ConfigMap":
-					if m.Data["kalda.json"] != readFile(t, e.Root+"/packaging/grafana/kalda.json") {
+					if dashboard, ok := m.Data["kalda.json"]; ok && dashboard != readFile(t, e.Root+"/packaging/grafana/kalda.json") {
 						t.Error("the dashboard differs from the shipped one")
 					}
 				}
 			}
 			mustContain(t, text, wantRendered[variant]...)
 		})
+	}
+	for _, values := range valueRows() {
+		text, err := render("--set", values.String())
+		suite.Must(t, err)
+		for _, m := range parseManifests(t, text) {
+			if m.Kind == "StatefulSet" {
+				text += generateConfig(t, e, &m)
+			}
+		}
+		checkRow(t, values, text)
 	}
 	for values, want := range refusedValues {
 		out, err := render("--set-json", values)
@@ -179,6 +192,11 @@ func generateConfig(t *testing.T, e *suite.Env, set *manifest) string {
 		}
 	}
 	args[0] = e.Kalda
+	if slices.Contains(args, "--node-super-user") {
+		key, chain := pem.Decode([]byte(readFile(t, certtest.NewCA(t).Issue("node").Path)))
+		suite.Must(t, os.WriteFile(root+"/mnt/tls/tls.key", pem.EncodeToMemory(key), 0o600))
+		suite.Must(t, os.WriteFile(root+"/mnt/tls/tls.crt", chain, 0o600))
+	}
 	suite.Must(t, os.WriteFile(root+"/run/kalda/rack", []byte("zone"), 0o600))
 	var out strings.Builder
 	err := launch.Command(e.Ctx, "", []string{"KALDA_NODE_ID=" + id, "KALDA_MACHINE_IP=127.0.0.1"}, &out, args...).Run()

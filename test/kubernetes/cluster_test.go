@@ -3,6 +3,7 @@
 package kubernetes
 
 import (
+	"errors"
 	"maps"
 	"os"
 	"path"
@@ -18,21 +19,44 @@ import (
 	"github.com/kalda/kalda/test/suite"
 )
 
-// scenarios are named after their files in the chart's folder ci.
+// A scenario has the values of the file with its name in the chart's folder ci, or else the defaults.
 var scenarios = map[string]func(*release){
-	"secure":           testFaultsUnderLoad,
-	"default":          testScaling,
-	"single":           testSingleNode,
-	"dedicated":        testDedicatedControllers,
-	"zookeeper":        testZooKeeper,
-	"zookeeper-secure": testSecureZooKeeper,
+	"secure":             testFaultsUnderLoad,
+	"default":            testScaling,
+	"single":             testSingleNode,
+	"dedicated":          testDedicatedControllers,
+	"zookeeper":          testZooKeeper,
+	"zookeeper-secure":   testSecureZooKeeper,
+	"pairs":              testPairsOnAPIServer,
+	"changes":            testChanges,
+	"rollout":            testRollout,
+	"previous":           testPreviousRelease,
+	"previous-zookeeper": testPreviousEnsemble,
+}
+
+const image = "kalda:test"
+
+func selectScenarios() []string {
+	switch {
+	case *suite.Only != "":
+		return strings.Split(*suite.Only, ",")
+	case testing.Short():
+		return []string{"single"}
+	}
+	return slices.Sorted(maps.Keys(scenarios))
 }
 
 func TestCluster(t *testing.T) {
 	e := suite.New(t)
 	usePrograms(e)
 	if *suite.Kubeconfig == "" {
-		engine.Run(e, func(d *engine.Engine) { repeatOnStandIns(e, d) })
+		binaries := map[string]string{image: e.Kalda}
+		if strings.Contains(strings.Join(selectScenarios(), ","), "previous") {
+			_, binary, err := e.Release(launch.PreviousRelease)
+			suite.Must(t, err)
+			binaries["kalda:"+launch.PreviousRelease] = binary
+		}
+		engine.Run(e, func(d *engine.Engine) { repeatOnStandIns(e, d, binaries) })
 		return
 	}
 	if !strings.Contains(path.Base(*suite.Image), ":") {
@@ -42,13 +66,7 @@ func TestCluster(t *testing.T) {
 		t.Fatal("-kubeconfig needs an absolute path")
 	}
 	readFile(t, *suite.Kubeconfig)
-	names := slices.Sorted(maps.Keys(scenarios))
-	if *suite.Only != "" {
-		names = strings.Split(*suite.Only, ",")
-	} else if testing.Short() {
-		names = []string{"single"}
-	}
-	for _, name := range names {
+	for _, name := range selectScenarios() {
 		t.Run(name, func(t *testing.T) {
 			if scenarios[name] == nil {
 				t.Fatal("there is no such scenario")
@@ -59,14 +77,19 @@ func TestCluster(t *testing.T) {
 	}
 }
 
-func repeatOnStandIns(e *suite.Env, d *engine.Engine) {
-	const image = "kalda:test"
+func repeatOnStandIns(e *suite.Env, d *engine.Engine, binaries map[string]string) {
 	dnsCache := 30 * time.Second
 	if testing.Short() {
 		dnsCache = time.Second
 	}
 	built := make(chan error, 1)
-	go func() { built <- d.BuildImage(image, e.Kalda) }()
+	go func() {
+		var err error
+		for tag, binary := range binaries {
+			err = errors.Join(err, d.BuildImage(tag, binary))
+		}
+		built <- err
+	}()
 	kubeconfig := standin.Start(e, d, dnsCache)
 	suite.Must(e.T, <-built)
 	args := slices.Concat(os.Args, []string{"-kubeconfig", kubeconfig, "-image", image, "-test.parallel=6"})

@@ -74,6 +74,8 @@ func testDedicatedControllers(r *release) {
 	})
 	r.must(r.helm("upgrade"))
 	r.passed("3 to 4 to 3 brokers")
+	r.checkUpgradeWaitsFor("kk-controller-1000", "kk-controller-1002", `config.num\.partitions=2`)
+	r.passed("an upgrade waits for a controller that is down")
 }
 
 func (r *release) zonesByAddress() map[string]string {

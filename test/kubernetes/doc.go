@@ -7,5 +7,6 @@
 //
 // Each scenario creates and deletes a namespace, in which its clients run as pods. A given cluster needs five
 // machines and a default storage class. The scenario dedicated also needs three zones, ReadWriteMany claims,
-// and node ports that this machine can reach.
+// and node ports that this machine can reach. The scenarios previous and previous-zookeeper need the
+// previous release's image in the same repository, with its version as the tag.
 package kubernetes

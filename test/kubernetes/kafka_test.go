@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"maps"
+	"os"
 	"strings"
 
 	"github.com/kalda/kalda/internal/security/certs/certtest"
@@ -90,10 +91,14 @@ func (r *release) checkShrunk(brokers, replicas int) {
 		fmt.Sprintf(`ID .*\n(\d .*\n){%d}$`, brokers))
 }
 
-// testSingleNode removes a broker that has the only copy of partitions. It is the suite's short form.
+// testSingleNode pauses a rollout, and then removes a broker that has the only copy of partitions. It is
+// the suite's short form.
 func testSingleNode(r *release) {
 	r.must(r.helm("install", "replicas=2"))
 	l := r.startLoad()
+	r.must(r.helmNow("upgrade", "--set=replicas=2,pod.minReadySeconds=3600"))
+	r.awaitLog("kk-1", "pauses for 1h0m0s before kk-0")
+	r.awaitEndpoints("kk-0")
 	r.must(r.helm("upgrade"))
 	r.checkShrunk(1, 1)
 	l.step("2 brokers to 1")
@@ -127,10 +132,12 @@ func testScaling(r *release) {
 
 	// Without Helm the hooks are ordinary Jobs, and the smaller StatefulSet is accepted once they have run.
 	r.must(r.command(append([]string{"helm", "template", "kk", r.chart, "--output-dir", r.Work}, r.values...)...))
-	apply := []string{"kubectl", "apply", "--filename", r.Work + "/kalda/templates"}
-	r.mustRefuse(r.command(apply...), "must be drained first")
+	manifests := "--filename=" + r.Work + "/kalda/templates"
+	r.must(r.command("kubectl", "apply", manifests, "--server-side", "--force-conflicts", "--dry-run=server"))
+	r.mustRefuse(r.command("kubectl", "apply", manifests+"/statefulsets.yaml"), "must be drained first")
+	r.must(os.Remove(r.Work+"/kalda/templates/statefulsets.yaml"), r.command("kubectl", "apply", manifests))
 	r.must(r.command("kubectl", "wait", "job/kk-before-upgrade", "--for=condition=complete", "--timeout=5m"))
-	r.must(r.command(append(apply, "--dry-run=server")...))
+	r.must(r.command("kubectl", "wait", "statefulset/kk", "--for=jsonpath={.metadata.annotations.kalda/drained}=4 to 3"))
 	r.must(r.helm("upgrade", "replicas=4"))
 	r.awaitFilled(3)
 	r.mustRefuse(r.command("kubectl", "scale", "statefulset/kk", "--replicas=3"), "must be drained first")
@@ -147,8 +154,9 @@ func testScaling(r *release) {
 	l.step("two evictions, paced only by readiness")
 
 	acks := l.stop()
-	r.must(r.command("helm", "uninstall", "kk", "--wait"))
-	r.awaitServers(0)
+	r.uninstall()
+	r.mustRefuse(r.helm("install"), "data-kk-3 has not been drained")
+	r.mustRefuse(r.helm("install", "replicas=4", "controllers.count=1"), "controllers.count=3")
 	r.must(r.helm("install", "replicas=4"))
 	r.verify(acks)
 	r.awaitOutput([]string{"wget", "-qO-", "http://" + r.host() + ":9404/topics"}, "topics/load")

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -44,9 +45,12 @@ func newRelease(t *testing.T, variant string) *release {
 		Env: e, api: api, chart: packageChart(e), began: time.Now(),
 		namespace: "kalda-" + variant + "-" + strings.ToLower(rand.Text()[:5]),
 		values: []string{
-			"--values", chartDir(e) + "/ci/" + variant + "-values.yaml",
 			"--set-string=image.repository=" + (*suite.Image)[:colon] + ",image.tag=" + (*suite.Image)[colon+1:],
 		},
+	}
+	file := chartDir(e) + "/ci/" + variant + "-values.yaml"
+	if _, err := os.Stat(file); err == nil {
+		r.values = append(r.values, "--values", file)
 	}
 	r.must(api.Create("/api/v1/namespaces", fields{"metadata": fields{
 		"name": r.namespace, "labels": fields{"pod-security.kubernetes.io/enforce": "restricted"},
@@ -104,8 +108,17 @@ func (r *release) command(args ...string) error {
 
 // helm installs or upgrades the release, with more values for this one command.
 func (r *release) helm(verb string, values ...string) error {
-	args := slices.Concat([]string{"helm", verb, "kk", r.chart, "--wait", "--timeout=8m"}, r.values)
-	return r.command(append(args, "--set="+strings.Join(values, ","))...)
+	return r.helmNow(verb, "--wait", "--timeout=8m", "--set="+strings.Join(values, ","))
+}
+
+// helmNow is like helm, but takes flags, and by itself waits only for the hooks.
+func (r *release) helmNow(verb string, flags ...string) error {
+	return r.command(slices.Concat([]string{"helm", verb, "kk", r.chart}, r.values, flags)...)
+}
+
+func (r *release) uninstall() {
+	r.must(r.command("helm", "uninstall", "kk", "--wait"))
+	r.awaitServers(0)
 }
 
 // set changes a value for all later commands.

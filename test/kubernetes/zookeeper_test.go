@@ -33,15 +33,26 @@ func testZooKeeper(r *release) {
 	r.awaitServers(3)
 	r.awaitOutput(shell("kk-1.kk-nodes", "get /node"), "its-data")
 	r.passed("an ensemble keeps its data through an upgrade, a lost volume and the death of all pods")
+
+	r.uninstall()
+	r.mustRefuse(r.helm("install", "replicas=7"), "was used with server=zookeeper,replicas=3")
+	// Argo CD does not see that record, so the pods have a check of their own.
+	r.must(r.api.Delete(r.path("configmaps/kk-layout")))
+	r.must(r.helmNow("install", "--set=replicas=7,pod.onePerMachine=false"))
+	r.awaitLog("kk-1", "was used with replicas=3")
+	for id := 4; id <= 7; id++ {
+		r.awaitLog(fmt.Sprint("kk-", id), "only once server 1 runs")
+	}
+	r.uninstall()
+	r.must(r.api.Delete(r.path("configmaps/kk-layout")), r.helm("install"))
+	r.awaitOutput(shell(r.host(), "get /node"), "its-data")
+	r.passed("a reinstall with more servers serves no empty tree")
 }
 
 // installWronglyAndRepair follows the guide's advice for an upgrade while no pod is ready.
 func (r *release) installWronglyAndRepair() {
-	helmWithoutWait := func(verb, value string) error {
-		return r.command(append([]string{"helm", verb, "kk", r.chart, "--set=" + value}, r.values...)...)
-	}
-	r.must(helmWithoutWait("install", "config.tickTime=wrong"))
-	r.must(helmWithoutWait("upgrade", "config.tickTime=2000"))
+	r.must(r.helmNow("install", "--set=config.tickTime=wrong"))
+	r.must(r.helmNow("upgrade", "--set=config.tickTime=2000"))
 	r.must(r.command("kubectl", "delete", "pod/kk-1", "pod/kk-2"))
 	r.awaitServers(3)
 }
@@ -75,4 +86,7 @@ func testSecureZooKeeper(r *release) {
 		r.T.Fatal("a pod has restarted")
 	}
 	r.passed("an ensemble with TLS and SASL takes a new password")
+	r.checkUpgradeWaitsFor("kk-1", "kk-3", "config.snapCount=1000000")
+	r.awaitOutput(shell("second", "get /node"), "its-data")
+	r.passed("its upgrade waits for a server that is down")
 }

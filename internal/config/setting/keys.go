@@ -14,6 +14,7 @@ var (
 	KaldaBalancerEnable                         = Bool{"kalda.balancer.enable"}
 	KaldaConsoleEnable                          = Bool{"kalda.console.enable"}
 	KaldaFastFailoverEnable                     = Bool{"kalda.fast.failover.enable"}
+	KaldaHTTPAnonymousEnable                    = Bool{"kalda.http.anonymous.enable"}
 	KaldaHTTPPlaintextLoginEnable               = Bool{"kalda.http.plaintext.login.enable"}
 	KaldaHTTPPprofEnable                        = Bool{"kalda.http.pprof.enable"}
 	KaldaHTTPSSLEnable                          = Bool{"kalda.http.ssl.enable"}

@@ -31,10 +31,30 @@ var (
 	errUnavailable = errors.New("the Kubernetes API is unavailable")
 )
 
-// object holds the fields of a Node or a StatefulSet that this package reads.
+// object holds the fields of a Node, a Pod or a StatefulSet that this package reads.
 type object struct {
-	Metadata struct{ Labels, Annotations map[string]string }
-	Spec     struct{ Replicas int32 }
+	Metadata struct {
+		Labels, Annotations map[string]string
+		Generation          int64
+		DeletionTimestamp   string
+	}
+	Spec struct {
+		Replicas       int32
+		Ordinals       struct{ Start int32 }
+		UpdateStrategy struct {
+			Type          string
+			RollingUpdate struct{ Partition int32 }
+		}
+		Template struct {
+			Spec struct{ Containers []struct{ Args []string } }
+		}
+	}
+	Status struct {
+		Replicas, ReadyReplicas, UpdatedReplicas int32
+
+		ObservedGeneration int64
+		UpdateRevision     string
+	}
 }
 
 // apiClient calls the API server as the pod's service account.

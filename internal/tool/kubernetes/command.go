@@ -17,9 +17,10 @@ import (
 const about = `Runs in the pods of Kalda's Helm chart, which supplies the arguments.
 Usage: kalda kubernetes COMMAND [options] [key=value]...
   kafka, zookeeper   start the server with the id in KALDA_NODE_ID and these settings
-  before-upgrade     refuse an unsafe change, and drain the brokers that the upgrade removes
+  before-upgrade     refuse an unsafe change, drain the brokers that the upgrade removes,
+                     and wait until the first pod can stop
   after-upgrade      unregister those brokers
-The last two take the settings of a Kafka client.`
+The last two take the settings of a Kafka client, or of a ZooKeeper server.`
 
 func newSpec() *opt.Spec {
 	return &opt.Spec{About: about, Flags: []opt.Flag{
@@ -28,10 +29,21 @@ func newSpec() *opt.Spec {
 		opt.Value("users", "folder", "A mounted secret with a file for each user, which holds the password."),
 		opt.Value("rack-label", "label", "The label of the machine KALDA_MACHINE that gives broker.rack."),
 		opt.Value("first-node-port", "port", "In advertised.listeners, {nodePort} stands for this port plus the id."),
+		{Name: "node-super-user", Help: "Add the user of the nodes' certificate to super.users."},
+		{Name: "dynamic-voters", Help: "Make the quorum dynamic once all voters run."},
+		opt.Value("probe-listener", "host:port", "Where to answer the readiness probe, which paces a rollout."),
+		opt.Value("pause", "seconds", "How long a rollout waits after this pod."),
+		opt.Value("first-id", "id", "The lowest id in the StatefulSet."),
+		opt.Value("brokers", "host:port,...", "Where a pod asks whether the next one can stop."),
+		opt.Value("domain", "name", "What follows a pod's name in DNS."),
 		{Name: "check", Help: "Write and check the configuration, but start nothing."},
 		opt.Value("stateful-set", "namespace/name", "The StatefulSet that is upgraded."),
 		opt.Value("replicas", "count", "Its size after the upgrade."),
 		opt.Value("fixed", "text", "The values that no upgrade may change."),
+		opt.Value("pods", "checksum", "The pods' definitions after the upgrade. If they change, the pods are replaced."),
+		opt.Value("last-controller", "id", "The highest id of the dedicated controllers."),
+		opt.Value("min-isr", "count", "The default of min.insync.replicas after the upgrade."),
+		{Name: "explicit-min-isr", Help: "The values name that default themselves."},
 		opt.Value("throttle", "bytes/s", "Maximum rate at which a broker sends or receives replicas during a drain."),
 		opt.Value("max-disk-percent", "percent", "How full a drain may make a disk."),
 	}}

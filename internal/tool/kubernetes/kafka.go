@@ -22,6 +22,13 @@ func (in *invocation) runKafka() (exitCode int, err error) {
 	if err := in.completeKafkaSettings(); err != nil {
 		return 0, err
 	}
+	whenReady := func(context.Context) {}
+	if v := in.asVoter(); v != nil && !in.options.Has("check") {
+		if err := v.prepare(context.Background()); err != nil {
+			return 0, err
+		}
+		whenReady = v.whenReady
+	}
 	stopWatching, err := in.watchUsers(kafkaUsers)
 	if err != nil {
 		return 0, err
@@ -42,6 +49,11 @@ func (in *invocation) runKafka() (exitCode int, err error) {
 	if err := in.formatIfEmpty(cfg); err != nil {
 		return 0, err
 	}
+	stopProbe, err := in.serveProbe(whenReady)
+	if err != nil {
+		return 0, err
+	}
+	defer stopProbe()
 	return in.env.Servers.RunKafka(file, nil), nil
 }
 
@@ -65,6 +77,11 @@ func (in *invocation) completeKafkaSettings() error {
 	in.settings["node.id"] = strconv.Itoa(id)
 	in.settings["advertised.listeners"] = placeholders.Replace(in.settings["advertised.listeners"])
 	dropControllerRoleUnlessVoter(in.settings)
+	if in.options.Has("node-super-user") {
+		if err := addNodeSuperUser(in.settings); err != nil {
+			return err
+		}
+	}
 	if label := in.options.ValueOr("rack-label", ""); label != "" {
 		in.settings["broker.rack"], err = in.findRack(label)
 	}
@@ -74,12 +91,13 @@ func (in *invocation) completeKafkaSettings() error {
 // dropControllerRoleUnlessVoter lets plain brokers share a StatefulSet with the combined nodes. Two
 // StatefulSets would be upgraded at the same time, and so stop two replicas of a partition.
 func dropControllerRoleUnlessVoter(settings map[string]string) {
-	for _, voter := range textfile.SplitList(settings["controller.quorum.voters"]) {
+	for _, voter := range textfile.SplitList(settings[votersKey]) {
 		if strings.HasPrefix(voter, settings["node.id"]+"@") {
 			return
 		}
 	}
 	settings["process.roles"] = "broker"
+	delete(settings, "controller.quorum.auto.join.enable")
 	for _, key := range []string{"listeners", "advertised.listeners"} {
 		listeners := slices.DeleteFunc(textfile.SplitList(settings[key]), func(listener string) bool {
 			return strings.HasPrefix(listener, settings["controller.listener.names"]+"://")
@@ -133,7 +151,11 @@ func (in *invocation) formatIfEmpty(cfg *config.Server) error {
 	if !errors.Is(err, storage.ErrNotFormatted) {
 		return err
 	}
-	if storagetool.Storage(in.env, []string{"format", "--config", cfg.Path, "--cluster-id=" + clusterID}) != 0 {
+	args := []string{"format", "--config", cfg.Path, "--cluster-id=" + clusterID}
+	if len(cfg.Voters) == 0 {
+		args = append(args, "--no-initial-controllers")
+	}
+	if storagetool.Storage(in.env, args) != 0 {
 		return errors.New("the volume could not be formatted")
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/format/textfile"
+	"github.com/kalda/kalda/internal/security/certs/certtest"
 	"github.com/kalda/kalda/internal/security/jaas"
 	"github.com/kalda/kalda/internal/tool/cli"
 )
@@ -110,5 +111,36 @@ func TestUsers(t *testing.T) {
 	modules, err := jaas.ParseInline(text)
 	if err != nil || len(problems) != 3 || !maps.Equal(modules[0].Options, want) {
 		t.Errorf("Kafka: %s, %q, %v", text, problems, err)
+	}
+}
+
+func TestTheNodesCertificateIsASuperUser(t *testing.T) {
+	store := certtest.NewCA(t).Issue("node").Path
+	for _, tt := range []struct{ given, rules, want string }{
+		{"", "", "User:CN=node"},
+		{"User:CN=wrong;User:admin", "", "User:CN=wrong;User:admin;User:CN=node"},
+		{"User:CN=node;User:admin", "", "User:CN=node;User:admin"},
+		{"", "RULE:^CN=(.*)$/$1/U", "User:NODE"},
+		{"", "RULE:^CN=(.*)$/$1;User:other/", ""},
+		{"", "RULE:^O=(.*)$/$1/", ""},
+	} {
+		settings := map[string]string{
+			"ssl.keystore.location": store, "super.users": tt.given, "ssl.principal.mapping.rules": tt.rules,
+		}
+		err := addNodeSuperUser(settings)
+		if got := settings["super.users"]; got != tt.want || (err != nil) != (tt.want == "") {
+			t.Errorf("%+v: got %q and error %v", tt, got, err)
+		}
+	}
+}
+
+func TestAReinstallCannotChangeTheVoters(t *testing.T) {
+	for _, count := range []int{1, 3} {
+		volume := t.TempDir()
+		startKafka(t, "10", volume, testClusterID)
+		readOrRecord(filepath.Join(volume, voterCountFile), count)
+		if settings, errs := startKafka(t, "10", volume, testClusterID); (settings != nil) != (count == 1) {
+			t.Errorf("a volume of %d voters: %s", count, errs)
+		}
 	}
 }

@@ -5,12 +5,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/kalda/kalda/internal/core/rollout"
 )
 
 // fakeCluster is an API server with one StatefulSet, and a brokerAdmin that records its calls.
@@ -56,6 +59,53 @@ func (c *fakeCluster) uncordon(_ context.Context, ids []int32) error {
 
 func (c *fakeCluster) unregister(_ context.Context, ids []int32) error {
 	return c.record("unregister", ids)
+}
+
+func (c *fakeCluster) storeMinISR(_ context.Context, change rollout.MinISR) error {
+	c.calls = append(c.calls, fmt.Sprint("minISR", change))
+	return nil
+}
+
+func serveAPI(t *testing.T, handler http.Handler) *apiClient {
+	server := httptest.NewServer(handler)
+	t.Cleanup(server.Close)
+	api := &apiClient{url: server.URL, http: server.Client(), tokenFile: filepath.Join(t.TempDir(), "token")}
+	replaceFile(api.tokenFile, "token")
+	return api
+}
+
+func TestTheHookAsksBeforeTheFirstStop(t *testing.T) {
+	const live = `{"metadata": {"annotations": {"kalda/pods": "old"}}, "status": {"readyReplicas": %d},
+		"spec": {"replicas": 3, "template": {"spec": {"containers": [{"args": ["min.insync.replicas=1"]}]}}}}`
+	raised := rollout.MinISR{New: 2}
+	for name, tt := range map[string]struct {
+		upgrade
+		ready        int
+		needed, want string // a pod that must not stop, and the calls
+	}{
+		"healthy":         {upgrade{pods: "new", minISR: raised}, 3, "", "kk-2 minISR{1 2 false}"},
+		"a pod is down":   {upgrade{pods: "new", minISR: raised}, 2, "kk-2", "kk-2"},
+		"all are down":    {upgrade{pods: "new", minISR: raised, lastController: 1002}, 0, "", ""},
+		"the same pods":   {upgrade{pods: "old"}, 2, "", ""},
+		"an older chart":  {upgrade{}, 2, "", ""},
+		"two sets":        {upgrade{pods: "new", lastController: 1002}, 3, "", "kk-controller-1002 kk-2"},
+		"a voter is down": {upgrade{pods: "new", lastController: 1002}, 3, "kk-controller-1002", "kk-controller-1002"},
+	} {
+		c, u := new(fakeCluster), tt.upgrade
+		json.Unmarshal(fmt.Appendf(nil, live, tt.ready), &c.set)
+		u.api, u.brokers, u.out, u.set.name, u.replicas = serveAPI(t, c), c, io.Discard, "kk", 3
+		u.checkStop = func(_ context.Context, set statefulSet, id int32) error {
+			c.calls = append(c.calls, set.pod(id))
+			if set.pod(id) == tt.needed {
+				return errors.New("the quorum would be lost")
+			}
+			return nil
+		}
+		err := u.before(t.Context())
+		if got := strings.Join(c.calls, " "); got != tt.want || (err != nil) != (tt.needed != "") {
+			t.Errorf("%s: got %q and error %v, want %q", name, got, err, tt.want)
+		}
+	}
 }
 
 func TestHooks(t *testing.T) {

@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -28,6 +29,11 @@ func (in *invocation) runZooKeeper() (exitCode int, err error) {
 		return 0, err
 	}
 	defer stopWatching()
+	if id > 1 && in.options.Has("probe-listener") && !in.options.Has("check") {
+		if err := await(context.Background(), in.env.Out, in.checkSizeIsAccepted); err != nil {
+			return 0, err
+		}
+	}
 	if err := claimDataDir(in.settings["dataDir"], id, countServers(in.settings)); err != nil {
 		return 0, err
 	}
@@ -40,7 +46,40 @@ func (in *invocation) runZooKeeper() (exitCode int, err error) {
 		in.warn(warnings...)
 		return 0, err
 	}
+	stopProbe, err := in.serveProbe(func(context.Context) {})
+	if err != nil {
+		return 0, err
+	}
+	defer stopProbe()
 	return in.env.Servers.RunZooKeeper([]string{file}), nil
+}
+
+// checkSizeIsAccepted holds back a server with a new volume. After a reinstall with more servers, the new
+// ones could be a majority, and serve an empty tree. Server 1 belongs to an ensemble of any size, and runs
+// only if claimDataDir accepts the size. An ensemble that serves has passed this check before.
+func (in *invocation) checkSizeIsAccepted(ctx context.Context) error {
+	if _, err := os.Stat(filepath.Join(in.settings["dataDir"], "myid")); err == nil {
+		return nil
+	}
+	for i, host := range serverHosts(in.settings) {
+		route := "ready"
+		if i == 0 {
+			route = "live"
+		}
+		if in.checkHealth(ctx, host, route) == nil {
+			return nil
+		}
+	}
+	return errors.New("this volume is new, so the server starts only once server 1 runs or the ensemble serves")
+}
+
+// serverHosts returns the servers' hosts in the order of their ids, which begin at 1.
+func serverHosts(settings map[string]string) (hosts []string) {
+	for i := range countServers(settings) {
+		host, _, _ := strings.Cut(settings["server."+strconv.Itoa(i+1)], ":")
+		hosts = append(hosts, host)
+	}
+	return hosts
 }
 
 func countServers(settings map[string]string) (count int) {

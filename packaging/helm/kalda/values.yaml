@@ -16,6 +16,10 @@ server: kafka
 # For ZooKeeper it is the number of servers, with ids from 1, and is fixed.
 replicas: 3
 
+# Gives Kafka the remaining defaults of `kalda init`: every record is synced before it is acknowledged, clients do not create
+# topics by using them, and a silent pod loses its partitions after 2 s instead of 3 s.
+production: false
+
 # Kalda sizes its buffers and caches from the memory limit, which must be at least 128Mi.
 resources:
   requests: {cpu: 250m}
@@ -32,6 +36,9 @@ controllers:
   count: 3
   # If false, the first brokers are also the controllers. If true, those have their own pods, with ids from 1000. Fixed.
   dedicated: false
+  # Makes the quorum dynamic (kraft.version=1) once all voters run, so that one with a new volume votes only after it has caught up.
+  # That cannot be undone. --reuse-values from a chart without this value leaves it off.
+  dynamic: true
   # For dedicated controllers.
   resources:
     requests: {cpu: 100m}
@@ -45,8 +52,7 @@ clusterId: ""
 
 # More keys for server.properties or zoo.cfg, such as "log.retention.hours: 72". They are visible in the pods' definitions.
 # For a secret in Kafka's keys, write ${env:NAME} and add that variable to pod.env.
-# The chart shortens Kafka's timeouts, so that a silent pod loses its partitions after 3 s. On a new cluster, or once every pod runs
-# this chart, "broker.session.timeout.ms: 2000" is safe. If you set broker.heartbeat.interval.ms, the session's default is 9 s.
+# The chart shortens Kafka's timeouts. If you set broker.heartbeat.interval.ms, the session's default is 9 s.
 # If the volumes share a busy disk with the images, raise these timeouts, or the container runtime's memlock limit to 128 MiB.
 config: {}
 
@@ -70,9 +76,9 @@ sasl:
   secret: ""
 
 acls:
-  # Kafka's authorizer. Needs tls.secret.
+  # Kafka's authorizer. Needs tls.secret, whose certificate becomes a super user.
   enabled: false
-  # The subject of the certificate in tls.secret, such as CN=kafka. It becomes a super user.
+  # One more subject for that certificate, such as CN=kafka. Set it before you change to a certificate with that subject.
   nodeSubject: ""
   # Such as User:admin.
   superUsers: []
@@ -149,6 +155,7 @@ pod:
   # Keeps replicas on different machines. Turn it off only for a trial, as on kind or minikube.
   onePerMachine: true
   # How long an upgrade waits after each pod. Readiness covers the DNS caches of other nodes; this covers those of clients.
+  # The pod serves meanwhile, but Kubernetes shows it as not ready.
   minReadySeconds: 30
   # A clean stop may take five minutes.
   terminationGracePeriodSeconds: 330

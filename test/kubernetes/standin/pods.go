@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kalda/kalda/internal/clock"
@@ -26,6 +27,7 @@ type pod struct {
 	cluster  *cluster
 	ip       string
 	restarts int
+	image    atomic.Value // a string; the only part of the spec that may change
 
 	stopping, killing context.Context // done when the grace period begins, and when it ends
 	stop, kill        context.CancelFunc
@@ -42,7 +44,11 @@ func (c *cluster) podChanged(object *kubeapi.Pod, deleted bool) {
 		p.killing, p.kill = context.WithCancel(c.env.Ctx)
 		p.stopping, p.stop = context.WithCancel(p.killing)
 		c.pods[object.Metadata.UID] = p
+		p.image.Store(object.Spec.Containers[0].Image)
 		go p.run()
+	}
+	if image := object.Spec.Containers[0].Image; p.image.Swap(image) != image {
+		c.engine.Discard("kill", object.Metadata.UID)
 	}
 	switch grace := object.Metadata.DeletionGracePeriodSeconds; {
 	case deleted:
@@ -134,7 +140,7 @@ func (p *pod) dockerCommand() ([]string, error) {
 	for name, value := range variables {
 		args = append(args, "--env", name+"="+value)
 	}
-	args = append(args, container.Image)
+	args = append(args, p.image.Load().(string))
 	return append(args, container.CommandLine(variables)...), err
 }
 

@@ -17,6 +17,11 @@ kalda.{{ .Release.Namespace }}.{{ include "kalda.name" . }}
 {{ include "kalda.name" . }}.{{ .Release.Namespace }}.svc
 {{- end }}
 
+{{/* Where hooks and probes reach the brokers. The Service leads only to ready pods, of which there may be none. */}}
+{{- define "kalda.brokers" -}}
+{{ include "kalda.serviceHost" . }}:9091,{{ include "kalda.name" . }}-0.{{ include "kalda.domain" . }}:9091
+{{- end }}
+
 {{- define "kalda.clientPort" -}}
 {{ if eq .Values.server "kafka" }}9092{{ else if .Values.tls.secret }}2281{{ else }}2181{{ end }}
 {{- end }}

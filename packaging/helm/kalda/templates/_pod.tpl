@@ -31,6 +31,37 @@ securityContext:
 app.kubernetes.io/component: {{ .set.component }}
 {{- end }}
 
+{{/* The release's StatefulSets, as a YAML list. */}}
+{{- define "kalda.sets" -}}
+{{- $v := .Values }}
+{{- $name := include "kalda.name" . }}
+{{- $sets := list (dict "name" $name "component" $v.server "firstId" (eq $v.server "kafka" | ternary 0 1)
+  "replicas" $v.replicas "resources" $v.resources "storage" $v.storage) }}
+{{- if $v.controllers.dedicated }}
+  {{- $sets = append $sets (dict "name" (print $name "-controller") "component" "controller" "firstId" 1000
+    "replicas" $v.controllers.count "resources" $v.controllers.resources "storage" $v.controllers.storage) }}
+{{- end }}
+{{- toYaml $sets }}
+{{- end }}
+
+{{/* Changes whenever an upgrade replaces pods. */}}
+{{- define "kalda.podsChecksum" -}}
+{{- $templates := list }}
+{{- range include "kalda.sets" . | fromYamlArray }}
+  {{- $templates = append $templates (include "kalda.podTemplate" (set (omit $ "set") "set" .)) }}
+{{- end }}
+{{- toJson $templates | sha256sum | trunc 16 }}
+{{- end }}
+
+{{- define "kalda.podTemplate" -}}
+metadata:
+  labels: {{- merge (include "kalda.setSelector" . | fromYaml) (default dict .Values.pod.labels) | toYaml | nindent 4 }}
+  {{- with .Values.pod.annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec: {{- include "kalda.serverPod" . | nindent 2 }}
+{{- end }}
+
 {{/* The spec of a server's pod. .set describes its StatefulSet. */}}
 {{- define "kalda.serverPod" -}}
 {{- $v := .Values }}
@@ -43,7 +74,7 @@ app.kubernetes.io/component: {{ .set.component }}
 {{- end }}
 {{- include "kalda.podBasics" . }}
 serviceAccountName: {{ include "kalda.name" . | quote }}
-automountServiceAccountToken: {{ $hasRack }}
+automountServiceAccountToken: true
 terminationGracePeriodSeconds: {{ $v.pod.terminationGracePeriodSeconds }}
 {{- if or $v.pod.nodeAffinity $v.pod.onePerMachine }}
 affinity:
@@ -72,8 +103,20 @@ containers:
     args:
       - {{ $v.server }}
       - --run-dir=/run/kalda
+      - --probe-listener=:9403
+      - --stateful-set={{ .Release.Namespace }}/{{ .set.name }}
+      - --domain={{ include "kalda.domain" . }}
+      - --first-id={{ .set.firstId }}
+      - --pause={{ $v.pod.minReadySeconds }}
       {{- if eq $v.server "kafka" }}
       - --cluster-id={{ include "kalda.clusterId" . }}
+      - --brokers={{ include "kalda.brokers" . }}
+      {{- if and $v.controllers.dynamic (gt (int $v.controllers.count) 1) }}
+      - --dynamic-voters
+      {{- end }}
+      {{- end }}
+      {{- if $v.acls.enabled }}
+      - --node-super-user
       {{- end }}
       {{- if $secrets.users }}
       - --users=/mnt/users
@@ -123,8 +166,9 @@ containers:
       periodSeconds: 10
       timeoutSeconds: 5
       failureThreshold: 6
+    {{- /* This port repeats the server's answer. In a rollout it first waits until the next pod can stop. */}}
     readinessProbe:
-      httpGet: {path: /health/ready, port: 9404, scheme: {{ $scheme }}}
+      httpGet: {path: /health/ready, port: 9403, scheme: HTTP}
       periodSeconds: 2
       timeoutSeconds: 5
     volumeMounts:

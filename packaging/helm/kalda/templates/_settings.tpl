@@ -1,7 +1,13 @@
 {{/*
 The servers' settings, as YAML. "owned" settings follow from other values, and config may not change them; "defaults" it may.
 `kalda kubernetes` fills in {id}, {machineIP} and {nodePort}, and takes the controller's role from a pod that is no voter.
+files/settings.json is generated from the code of `kalda init`.
 */}}
+
+{{/* A group of files/settings.json. The argument is a list of the context and the group's name. */}}
+{{- define "kalda.fromInit" -}}
+{{ get ((first .).Files.Get "files/settings.json" | fromJson) (last .) | toYaml }}
+{{- end }}
 
 {{- define "kalda.kafka.owned" -}}
 {{- $v := .Values }}
@@ -58,8 +64,12 @@ listener.name.{{ . }}.scram-sha-512.sasl.jaas.config: org.apache.kafka.common.se
 {{- end }}
 {{- end }}
 {{- if $v.acls.enabled }}
-authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
-super.users: {{ prepend (default list $v.acls.superUsers) (print "User:" $v.acls.nodeSubject) | join ";" | quote }}
+{{ include "kalda.fromInit" (list . "acls") }}
+{{- $superUsers := default list $v.acls.superUsers }}
+{{- with $v.acls.nodeSubject }}
+  {{- $superUsers = prepend $superUsers (print "User:" .) }}
+{{- end }}
+super.users: {{ join ";" $superUsers | quote }}
 {{- end }}
 {{- if or $v.tieredStorage.claim $v.tieredStorage.s3.url }}
 remote.log.storage.system.enable: true
@@ -94,17 +104,25 @@ ssl.truststore.location: /mnt/tls/ca.crt
 
 {{- define "kalda.kafka.defaults" -}}
 {{- $factor := min 3 .Values.replicas }}
-{{- $minISR := max 1 (sub $factor 1) }}
-default.replication.factor: {{ $factor }}
-min.insync.replicas: {{ $minISR }}
+{{- $replication := include "kalda.fromInit" (list . (print "brokers" $factor)) | fromYaml }}
+{{- $timeouts := include "kalda.fromInit" (list . "timeouts") | fromYaml }}
+{{- $minISR := get $replication "min.insync.replicas" }}
+{{- if not .Values.production }}
+  {{- $replication = pick $replication "default.replication.factor" "min.insync.replicas" }}
+  {{- /* The session outlasts the default heartbeat interval of 2 s, which old pods may have during an upgrade. */}}
+  {{- $_ := set $timeouts "broker.session.timeout.ms" 3000 }}
+{{- end }}
+{{- if get (default dict .Values.config) "broker.heartbeat.interval.ms" }}
+  {{- $_ := set $timeouts "broker.session.timeout.ms" 9000 }}
+{{- end }}
+{{ toYaml $replication }}
+{{ toYaml $timeouts }}
+{{ include "kalda.fromInit" (list . "voters") }}
 kalda.balancer.enable: true
-{{- /* The session outlasts the default heartbeat interval of 2 s, which old pods still have during an upgrade. */}}
-broker.session.timeout.ms: {{ get (default dict .Values.config) "broker.heartbeat.interval.ms" | empty | ternary 3000 9000 }}
-broker.heartbeat.interval.ms: 250
-controller.quorum.fetch.timeout.ms: 1000
-controller.quorum.request.timeout.ms: 1000
-controller.quorum.election.timeout.ms: 500
-# The Services publish addresses that are not ready, so a pod that nobody can reach should stop a rollout.
+{{- if and .Values.tls.secret (not .Values.tls.clientAuth) (not .Values.sasl.secret) }}
+kalda.http.anonymous.enable: true
+{{- end }}
+# A pod has its name before it is ready, so one that nobody can reach should stop a rollout.
 kalda.reachability.timeout.ms: -1
 {{- /* Internal topics wait for three brokers, except on a lone node, where they grow with the cluster. */}}
 {{- if or (eq $factor 2) (and (eq $factor 1) .Values.controllers.dedicated) }}
@@ -113,12 +131,16 @@ transaction.state.log.replication.factor: {{ $factor }}
 transaction.state.log.min.isr: {{ $minISR }}
 share.coordinator.state.topic.replication.factor: {{ $factor }}
 share.coordinator.state.topic.min.isr: {{ $minISR }}
+{{- if or .Values.tieredStorage.claim .Values.tieredStorage.s3.url }}
+rlmm.config.remote.log.metadata.topic.replication.factor: {{ $factor }}
+rlmm.config.remote.log.metadata.topic.min.isr: {{ $minISR }}
+{{- end }}
 {{- end }}
 {{- if .Values.sasl.secret }}
 sasl.enabled.mechanisms: PLAIN,SCRAM-SHA-256,SCRAM-SHA-512
 {{- end }}
 {{- if .Values.racks.label }}
-replica.selector.class: org.apache.kafka.common.replica.RackAwareReplicaSelector
+{{ include "kalda.fromInit" (list . "racks") }}
 {{- end }}
 {{- end }}
 
@@ -127,7 +149,7 @@ replica.selector.class: org.apache.kafka.common.replica.RackAwareReplicaSelector
 dataDir: /var/lib/zookeeper/data
 quorumListenOnAllIPs: true
 {{- range until (int $v.replicas) }}
-server.{{ add1 . }}: {{ $.set.name }}-{{ add1 . }}.{{ include "kalda.domain" $ }}:2888:3888{{ if not $v.tls.secret }};2181{{ end }}
+server.{{ add1 . }}: {{ include "kalda.name" $ }}-{{ add1 . }}.{{ include "kalda.domain" $ }}:2888:3888{{ if not $v.tls.secret }};2181{{ end }}
 {{- end }}
 {{- if $v.tls.secret }}
 secureClientPort: 2281
@@ -147,16 +169,12 @@ enforce.auth.schemes: sasl
 {{- end }}
 
 {{- define "kalda.zookeeper.defaults" -}}
-tickTime: 2000
-initLimit: 10
-syncLimit: 5
-autopurge.purgeInterval: 1
-admin.enableServer: false
-# The Services publish addresses that are not ready, so a pod that nobody can reach should stop a rollout.
+{{ include "kalda.fromInit" (list . "zookeeper") }}
+# A pod has its name before it is ready, so one that nobody can reach should stop a rollout.
 kalda.reachability.timeout.ms: -1
 {{- if .Values.tls.secret }}
 # The reverse lookup of a pod's address can give the name of any of its Services.
-ssl.quorum.clientHostnameVerification: false
+{{ include "kalda.fromInit" (list . "zookeeperTLS") }}
 {{- end }}
 {{- end }}
 

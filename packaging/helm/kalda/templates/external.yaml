@@ -14,7 +14,7 @@ metadata:
   {{- end }}
 spec:
   type: {{ $external.type }}
-  publishNotReadyAddresses: true
+  publishNotReadyAddresses: {{ $isBroker }}
   {{- with $external.sourceRanges }}
   loadBalancerSourceRanges: {{ toJson . }}
   {{- end }}

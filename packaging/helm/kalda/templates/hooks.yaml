@@ -52,22 +52,37 @@ spec:
             - --stateful-set={{ $.Release.Namespace }}/{{ include "kalda.name" $ }}
             - --replicas={{ $v.replicas }}
             - --fixed={{ include "kalda.fixed" $ }}
+            - --pods={{ include "kalda.podsChecksum" $ }}
+            - --domain={{ include "kalda.domain" $ }}
+            {{- if $v.controllers.dedicated }}
+            - --last-controller={{ add 999 $v.controllers.count }}
+            {{- end }}
             {{- with get (default dict $v.config) "kalda.balancer.throttle.bytes.per.second" }}
             - --throttle={{ include "kalda.text" . }}
             {{- end }}
             {{- with get (default dict $v.config) "kalda.balancer.max.disk.percent" }}
             - --max-disk-percent={{ . }}
             {{- end }}
-      {{- if eq $v.server "kafka" }}
-            - bootstrap.servers={{ include "kalda.serviceHost" $ }}:9091
-      {{- with $v.tls.secret }}
+            {{- if eq $v.server "kafka" }}
+            {{- with get (default dict $v.config) "min.insync.replicas" }}
+            - --min-isr={{ int . }}
+            - --explicit-min-isr
+            {{- else }}
+            - --min-isr={{ get (include "kalda.kafka.defaults" $ | fromYaml) "min.insync.replicas" }}
+            {{- end }}
+            - bootstrap.servers={{ include "kalda.brokers" $ }}
+            {{- if $v.tls.secret }}
             - security.protocol=SSL
             {{- include "kalda.arguments" (include "kalda.kafka.stores" $ | fromYaml) | trim | nindent 12 }}
+            {{- end }}
+            {{- else }}
+            {{- include "kalda.arguments" (include "kalda.zookeeper.owned" $ | fromYaml) | trim | nindent 12 }}
+            {{- end }}
+      {{- with $v.tls.secret }}
           volumeMounts:
             - {name: tls, mountPath: /mnt/tls, readOnly: true}
       volumes:
         - name: tls
           secret: {secretName: {{ quote . }}, optional: true}
-      {{- end }}
       {{- end }}
 {{- end }}

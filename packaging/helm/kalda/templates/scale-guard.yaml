@@ -19,13 +19,15 @@ spec:
   variables:
     - {name: before, expression: "oldObject.?spec.?replicas.orValue(0)"}
     - {name: after, expression: "object.?spec.?replicas.orValue(0)"}
+    # A server-side diff comes before the hook that drains.
+    - {name: isDiff, expression: "request.?dryRun.orValue(false) && request.kind.kind != 'Scale'"}
   validations:
     - expression: object.metadata.?annotations[?'kalda/fixed'] == oldObject.metadata.?annotations[?'kalda/fixed']
       message: The values in the annotation kalda/fixed cannot change in a running cluster.
     - expression: variables.after == variables.before{{ if eq .Values.server "kafka" }} || request.name == '{{ $name }}'{{ end }}
       message: The number of voters is fixed.
     - expression: >-
-        variables.after >= variables.before ||
+        variables.after >= variables.before || variables.isDiff ||
         oldObject.metadata.?annotations[?'kalda/drained'].orValue('') == string(variables.before) + ' to ' + string(variables.after)
       message: Brokers must be drained first. Lower the value replicas with helm upgrade, whose hook does that.
     {{- if .Values.external.enabled }}

@@ -19,7 +19,7 @@ spec:
     - {name: tcp-election, port: 3888}
     {{- end }}
 ---
-# The clients' address. Ready means that the next node may stop; a node that is not ready can still serve.
+# The clients' address. It leads only to ready pods, because many clients have no other address to try.
 apiVersion: v1
 kind: Service
 metadata:
@@ -27,7 +27,7 @@ metadata:
   namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "kalda.labels" $ | nindent 4 }}
 spec:
-  publishNotReadyAddresses: true
+  publishNotReadyAddresses: false
   selector: {{- include "kalda.selector" . | nindent 4 }}
     app.kubernetes.io/component: {{ .Values.server }}
   ports:
