@@ -58,15 +58,21 @@ func (s *site) dial(ctx context.Context, network, address string) (net.Conn, err
 	return dialer.DialContext(ctx, network, address)
 }
 
-func (s *site) newClient(user string, options ...kgo.Opt) *kgo.Client {
-	var seeds []string
+// metadataAge is how long a client remembers a broker that has left. The usual five minutes are a whole life here.
+const metadataAge = 5 * time.Second
+
+func (s *site) bootstrapServers() (addresses []string) {
 	for _, n := range s.members() {
-		seeds = append(seeds, n.address(clientPort))
+		addresses = append(addresses, n.address(clientPort))
 	}
+	return addresses
+}
+
+func (s *site) newClient(user string, options ...kgo.Opt) *kgo.Client {
 	client, err := kgo.NewClient(append(options,
-		kgo.SeedBrokers(seeds...), kgo.Dialer(s.dial), login(user, s.passwordOf(user)), kgo.ClientID(user),
-		kgo.MetadataMinAge(250*time.Millisecond), kgo.RetryTimeout(clientLimit),
-		kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
+		kgo.SeedBrokers(s.bootstrapServers()...), kgo.Dialer(s.dial), login(user, s.passwordOf(user)),
+		kgo.MetadataMinAge(250*time.Millisecond), kgo.MetadataMaxAge(metadataAge), kgo.RetryTimeout(clientLimit),
+		kgo.ClientID(user), kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
 	suite.Must(s.T, err)
 	return client
 }

@@ -39,6 +39,7 @@ type application struct {
 	connect func() *kgo.Client // at the start, and after a failure
 	operate func(context.Context, *kgo.Client) error
 
+	client    atomic.Pointer[kgo.Client]
 	successes atomic.Int64
 }
 
@@ -82,6 +83,7 @@ func startLoad(s *site, ledger *ledger) *load {
 // run returns at the first failure, or between two operations once loop has ended.
 func (a *application) run(loop, operations context.Context) error {
 	client := a.connect()
+	a.client.Store(client)
 	closeClient := sync.OnceFunc(client.Close)
 	defer closeClient()
 	for loop.Err() == nil {
@@ -97,6 +99,12 @@ func (a *application) run(loop, operations context.Context) error {
 		sleep(loop, a.pause)
 	}
 	return nil
+}
+
+func (l *load) updateBootstrapServers() {
+	for _, a := range l.applications {
+		l.failures.add(a.name, a.client.Load().UpdateSeedBrokers(l.site.bootstrapServers()...))
+	}
 }
 
 // stop lets each application finish its operation.

@@ -7,7 +7,11 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/kalda/kalda/test/hosts"
+	"github.com/kalda/kalda/test/launch"
 	"github.com/kalda/kalda/test/suite"
 )
 
@@ -59,6 +63,22 @@ func (l *life) drainBroker() {
 	}
 	s.monitor.reload()
 	l.await(s.checkVoters)
+	l.await(s.checkBrokers)
+	l.load.updateBootstrapServers()
+	sleep(l.Ctx, metadataAge) // as the manual asks, before the next node stops
+}
+
+// checkBrokers passes if no node tells its clients of a broker that has left.
+func (s *site) checkBrokers() error {
+	client := s.newClient(visitor)
+	defer client.Close()
+	return launch.Each(client.SeedBrokers(), func(broker *kgo.Broker) error {
+		response, err := kmsg.NewPtrMetadataRequest().RequestWith(s.Ctx, broker)
+		if err == nil && len(response.Brokers) != len(s.members()) {
+			return fmt.Errorf("a node lists the brokers %v", response.Brokers)
+		}
+		return err
+	})
 }
 
 var voterRow = regexp.MustCompile(`(?m)^(\d+)\s+(\S+)\s.*\s(?:Leader|Follower)\s*$`)
