@@ -20,8 +20,8 @@ import (
 func TLS() Option { return func(o *options) { o.tls = true } }
 
 // User adds a user, and makes the cluster refuse clients that do not log in. Kafka accepts the mechanisms
-// PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512, and ZooKeeper accepts DIGEST-MD5. Kafka stores SCRAM logins, so they
-// stay in the data of [Dir].
+// PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512, and ZooKeeper accepts DIGEST-MD5. Kafka stores SCRAM logins, so
+// they stay in the data of [Dir].
 func User(name, password string) Option {
 	return func(o *options) { o.users = append(o.users, login{name, password}) }
 }
