@@ -156,10 +156,10 @@ func TestPipelineWindowAdaptsToTheLink(t *testing.T) {
 	c := newLongLink(t).follower
 	c.startPipeline(&pipeline{width: 4})
 	var sizes []int32
-	for _, ms := range []time.Duration{20, 20, 20, 20, 400, 900, 900, 900, 900} {
+	for _, ms := range []int{20, 20, 20, 20, 400, 900, 900, 900, 900} {
 		for range 4 {
 			c.lastRequestID++
-			c.adaptWindow(c.lastRequestID, int(c.pipeline.window.size/4), ms*time.Millisecond)
+			c.adaptWindow(c.lastRequestID, int(c.pipeline.window.size/4), time.Duration(ms)*time.Millisecond)
 		}
 		sizes = append(sizes, c.pipeline.window.size>>20)
 	}

@@ -30,16 +30,16 @@ type handOverWorld struct {
 	history  string
 }
 
-func (w handOverWorld) state() *meta.Partition { return w.image.Topic("t").Partitions[0] }
+func (w *handOverWorld) state() *meta.Partition { return w.image.Topic("t").Partitions[0] }
 
-func (w handOverWorld) view() *replica.View {
+func (w *handOverWorld) view() *replica.View {
 	return &replica.View{
 		Now: w.now, LogEnd: w.ends[0], HighWatermark: w.hw, MinISR: 2, MaxLag: time.Minute, Brokers: w.image,
 		Witnesses: func() ([]meta.NodeID, bool) { return nodeIDs[1:], true },
 	}
 }
 
-func (w handOverWorld) key() string {
+func (w *handOverWorld) key() string {
 	p := w.state()
 	key := fmt.Sprint(p.Leader, p.ISR, p.LeaderEpoch, p.PartitionEpoch, w.leader.Fingerprint(), w.leader.State().ISR,
 		w.ends, w.hw, w.acked, w.answer)
