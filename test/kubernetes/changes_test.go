@@ -65,7 +65,7 @@ func (r *release) useLogin(values row) {
 // httpsGet returns a client's command that requests PORT/PATH with the credentials that the values ask for.
 func (r *release) httpsGet(target string, values row) []string {
 	port, path, _ := strings.Cut(target, "/")
-	address := r.host() + ":" + port
+	address := r.httpHost() + ":" + port
 	request := "GET /" + path + " HTTP/1.0\r\nHost: " + address + "\r\n"
 	client := "openssl s_client -quiet -CAfile /client/ca.crt -connect " + address
 	if values.has("sasl.secret") {

@@ -176,6 +176,7 @@ var refusedValues = map[string]string{
 	`config={"a":9223372036854775807}`: "put it in quotes",
 	`server="zookeeper",replicas=4`:    "for ZooKeeper",
 
+	`image.tag="0.4.0",tls.secret="tls",acls.enabled=true`:        "needs acls.nodeSubject",
 	`networkPolicy=false,networkPolicyPeers=[{"podSelector":{}}]`: "needs networkPolicy",
 }
 

@@ -30,6 +30,7 @@ var scenarios = map[string]func(*release){
 	"pairs":              testPairsOnAPIServer,
 	"changes":            testChanges,
 	"rollout":            testRollout,
+	"unverified":         testUnverifiedNames,
 	"previous":           testPreviousRelease,
 	"previous-zookeeper": testPreviousEnsemble,
 }

@@ -110,6 +110,7 @@ func testScaling(r *release) {
 	r.must(r.helm("install"))
 	l := r.startLoad()
 	r.checkShrunk(3, 3)
+	r.awaitDynamicVoters()
 	r.mustRefuse(r.helm("upgrade", "controllers.count=1"), "cannot change in a running cluster")
 
 	r.must(r.helm("upgrade", "replicas=4"))

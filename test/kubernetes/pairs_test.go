@@ -103,7 +103,7 @@ func valueRows() []row {
 		{"", external, external + ",external.type=LoadBalancer,external.host=kafka-{id}.example.com"},
 		{"", "tieredStorage.claim=remote", "tieredStorage.s3.url=s3://bucket/kafka,tieredStorage.s3.secret=s3"},
 		{"", "schemaRegistry.enabled=true"},
-		{"", "controllers.dynamic=false"},
+		{"", "controllers.dynamic=false", "controllers.dynamic=true"},
 		{"", `config.min\.insync\.replicas=1,config.broker\.heartbeat\.interval\.ms=2000`},
 	}
 	zooKeeper := [][]string{{"server=zookeeper,replicas=1", "server=zookeeper,replicas=5"}, securityChoices(logins)}
@@ -135,6 +135,8 @@ func checkRow(t *testing.T, values row, text string) {
 		"\nenforce.auth.enabled=true\n":         !isKafka && values.has("sasl.secret"),
 		"User:CN=node\n":                        values.has("acls"),
 		"CLIENT:SASL_SSL":                       isKafka && values.has("sasl.secret"),
+		"- --dynamic-voters\n":                  values.has("dynamic=true") && !values.has("count=1"),
+		"- --dynamic-voters-if-new\n":           isKafka && !values.has("dynamic") && !values.has("count=1"),
 		"- port: 8081\n":                        values.has("schemaRegistry") && !values.has("networkPolicy=false"),
 		"- port: 9094\n":                        values.has("external") && !values.has("networkPolicy=false"),
 	} {

@@ -92,6 +92,7 @@ func (r *release) passed(format string, args ...any) {
 
 func (r *release) path(resource string) string { return kubeapi.Path(r.namespace, resource) }
 func (r *release) host() string                { return "kk." + r.namespace + ".svc" }
+func (r *release) httpHost() string            { return "kk-http." + r.namespace + ".svc" }
 
 func (r *release) inNamespace(args []string) []string {
 	return append(args, "--kubeconfig", *suite.Kubeconfig, "--namespace", r.namespace)
@@ -145,8 +146,12 @@ func (r *release) setSecret(name string, files fields) {
 
 // issueCertificate writes the secret tls, with the names that values.yaml asks for.
 func (r *release) issueCertificate(ca *certtest.CA, trust certs.Store, externalHosts ...string) {
-	hosts := append(externalHosts, r.host(), "*.kk-nodes."+r.namespace+".svc.cluster.local")
-	key, chain := pem.Decode([]byte(readFile(r.T, ca.Issue("node", hosts...).Path)))
+	hosts := append(externalHosts, r.host(), r.httpHost(), "*.kk-nodes."+r.namespace+".svc.cluster.local")
+	r.setCertificate(ca.Issue("node", hosts...), trust)
+}
+
+func (r *release) setCertificate(keyPair, trust certs.Store) {
+	key, chain := pem.Decode([]byte(readFile(r.T, keyPair.Path)))
 	r.setSecret("tls", fields{
 		"tls.key": string(pem.EncodeToMemory(key)), "tls.crt": string(chain), "ca.crt": readFile(r.T, trust.Path),
 	})

@@ -98,14 +98,45 @@ func testPreviousRelease(r *release) {
 	})
 	r.installPreviousRelease("secure")
 	l := r.startLoad()
-	r.must(r.helmNow("upgrade", "--reuse-values", "--wait", "--timeout=8m"))
-	l.step("an upgrade from " + launch.PreviousRelease)
+	r.must(r.helmNow("upgrade", "--reuse-values", "--wait", "--timeout=8m",
+		"--set-string=image.tag="+launch.PreviousRelease))
+	l.step("the new chart with the old image")
 	r.must(r.helmNow("upgrade", "--reset-then-reuse-values", "--wait", "--timeout=8m"))
-	r.awaitDynamicVoters()
-	l.step("the new defaults")
+	r.awaitLog("kk-0", "The voters stay static. ")
+	l.step("an upgrade from " + launch.PreviousRelease)
 	r.must(r.command("helm", "rollback", "kk", "1", "--wait", "--timeout=8m"))
 	l.step("a rollback")
+	r.loseVolume("kk-1")
+	r.awaitServers(3)
+	l.step("a lost volume after the rollback")
+	r.must(r.helmNow("upgrade", "--reuse-values", "--wait", "--timeout=8m", "--set=controllers.dynamic=true"))
+	r.awaitDynamicVoters()
+	l.step("dynamic voters on request")
 	r.verify(l.stop())
+}
+
+// testUnverifiedNames upgrades nodes whose certificate lacks their names, and which therefore verify none.
+// The cluster has stored a low min.insync.replicas. In the end it loses its only controller.
+func testUnverifiedNames(r *release) {
+	ca := certtest.NewCA(r.T)
+	r.setCertificate(ca.Issue("node"), ca.TrustStore())
+	r.setSecret("client", fields{
+		"ca.crt": readFile(r.T, ca.TrustStore().Path),
+		"properties": "security.protocol=SSL\nssl.endpoint.identification.algorithm=\n" +
+			"ssl.truststore.type=PEM\nssl.truststore.location=/client/ca.crt\n",
+	})
+	r.set(`tls.secret=tls,controllers.count=1,pod.minReadySeconds=0,config.ssl\.endpoint\.identification\.algorithm=`)
+	r.must(r.helm("install"))
+	r.awaitOutput(r.kafkaTool("configs --alter --broker-defaults --add-config min.insync.replicas=1"), "Completed")
+	r.awaitOutput(r.kafkaTool("topics --create --topic orders"), "Created|exists")
+	r.roll(3, "production=true")
+	r.awaitMinISR("orders", 2)
+	r.passed("an upgrade uses the nodes' TLS settings, and production raises the minimum")
+
+	r.setImage("kk-0", missingImage())
+	r.awaitEndpoints()
+	r.awaitOutput(r.kafkaTool("topics --list"), "orders")
+	r.passed("a client connects while no pod is ready")
 }
 
 func testPreviousEnsemble(r *release) {
@@ -165,7 +196,7 @@ func (r *release) awaitLog(pod, text string) {
 	})
 }
 
-// awaitEndpoints waits until the clients' Service leads to exactly these pods.
+// awaitEndpoints waits until the Service for HTTP leads to exactly these pods.
 func (r *release) awaitEndpoints(want ...string) {
 	r.T.Helper()
 	type endpoint struct {
@@ -177,7 +208,7 @@ func (r *release) awaitEndpoints(want ...string) {
 		var list struct {
 			Items []struct{ Endpoints []endpoint }
 		}
-		err := r.api.Get(path+"?labelSelector=kubernetes.io/service-name=kk", &list)
+		err := r.api.Get(path+"?labelSelector=kubernetes.io/service-name=kk-http", &list)
 		var pods []string
 		for _, slice := range list.Items {
 			for _, e := range slice.Endpoints {

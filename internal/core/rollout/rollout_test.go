@@ -58,16 +58,19 @@ func TestMinISR(t *testing.T) {
 		stored int
 		want   bool
 	}{
-		"grown":                       {MinISR{1, 2, false}, 3, 1, true},
-		"shrunk":                      {MinISR{2, 1, false}, 3, 2, true},
-		"grown, with an own choice":   {MinISR{1, 2, false}, 3, 3, false},
-		"unchanged":                   {MinISR{2, 2, false}, 3, 1, false},
-		"named after growing":         {MinISR{2, 2, true}, 3, 1, true},
-		"lowered for an outage":       {MinISR{2, 2, true}, 2, 1, false},
-		"raised by an operator":       {MinISR{2, 2, true}, 3, 3, false},
-		"lowered by the values":       {MinISR{2, 1, true}, 3, 3, true},
-		"the cluster is down":         {MinISR{1, 2, true}, 0, 1, false},
-		"the chart passes no minimum": {MinISR{2, 0, false}, 3, 2, false},
+		"grown":                       {MinISR{Old: 1, New: 2}, 3, 1, true},
+		"shrunk":                      {MinISR{Old: 2, New: 1}, 3, 2, true},
+		"grown, with an own choice":   {MinISR{Old: 1, New: 2}, 3, 3, false},
+		"unchanged":                   {MinISR{Old: 2, New: 2}, 3, 1, false},
+		"production after growing":    {MinISR{Old: 2, New: 2, Raise: true}, 3, 1, true},
+		"production in an outage":     {MinISR{Old: 2, New: 2, Raise: true}, 2, 1, false},
+		"production, and raised":      {MinISR{Old: 2, New: 2, Raise: true}, 3, 3, false},
+		"named after growing":         {MinISR{Old: 2, New: 2, Explicit: true}, 3, 1, true},
+		"lowered for an outage":       {MinISR{Old: 2, New: 2, Explicit: true}, 2, 1, false},
+		"raised by an operator":       {MinISR{Old: 2, New: 2, Explicit: true}, 3, 3, false},
+		"lowered by the values":       {MinISR{Old: 2, New: 1, Explicit: true}, 3, 3, true},
+		"the cluster is down":         {MinISR{Old: 1, New: 2, Explicit: true}, 0, 1, false},
+		"the chart passes no minimum": {MinISR{Old: 2, New: 0}, 3, 2, false},
 	} {
 		got := tt.change.NeedsCheck(Set{Replicas: 3, Ready: tt.ready}) && tt.change.Replaces(tt.stored)
 		if got != tt.want {
@@ -75,7 +78,8 @@ func TestMinISR(t *testing.T) {
 		}
 	}
 	for replicas := 1; replicas <= 3; replicas++ {
-		if (MinISR{1, 2, false}).Exempts(replicas) != (replicas == 2) || (MinISR{1, 2, true}).Exempts(replicas) {
+		raised, named := MinISR{Old: 2, New: 2, Raise: true}, MinISR{Old: 1, New: 2, Explicit: true}
+		if raised.Exempts(1, replicas) != (replicas == 2) || named.Exempts(1, replicas) {
 			t.Errorf("a topic with %d replicas is treated wrongly", replicas)
 		}
 	}

@@ -68,10 +68,7 @@ func (in *invocation) bootstrapServers() string {
 func (in *invocation) askEnsemble(ctx context.Context, id int32) (canstop.Verdict, error) {
 	port, client := "2181", map[string]string{}
 	if secure := in.settings["secureClientPort"]; secure != "" {
-		port = secure
-		client["zookeeper.client.secure"] = "true"
-		client["zookeeper.ssl.keyStore.location"] = in.settings["ssl.keyStore.location"]
-		client["zookeeper.ssl.trustStore.location"] = in.settings["ssl.trustStore.location"]
+		port, client = secure, ensembleClientSettings(in.settings)
 	}
 	var lines strings.Builder
 	var servers []string

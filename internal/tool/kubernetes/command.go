@@ -31,6 +31,7 @@ func newSpec() *opt.Spec {
 		opt.Value("first-node-port", "port", "In advertised.listeners, {nodePort} stands for this port plus the id."),
 		{Name: "node-super-user", Help: "Add the user of the nodes' certificate to super.users."},
 		{Name: "dynamic-voters", Help: "Make the quorum dynamic once all voters run."},
+		{Name: "dynamic-voters-if-new", Help: "Do that only if the StatefulSet has never been changed."},
 		opt.Value("probe-listener", "host:port", "Where to answer the readiness probe, which paces a rollout."),
 		opt.Value("pause", "seconds", "How long a rollout waits after this pod."),
 		opt.Value("first-id", "id", "The lowest id in the StatefulSet."),
@@ -44,6 +45,7 @@ func newSpec() *opt.Spec {
 		opt.Value("last-controller", "id", "The highest id of the dedicated controllers."),
 		opt.Value("min-isr", "count", "The default of min.insync.replicas after the upgrade."),
 		{Name: "explicit-min-isr", Help: "The values name that default themselves."},
+		{Name: "raise-min-isr", Help: "Also replace a lower default that the cluster has stored."},
 		opt.Value("throttle", "bytes/s", "Maximum rate at which a broker sends or receives replicas during a drain."),
 		opt.Value("max-disk-percent", "percent", "How full a drain may make a disk."),
 	}}

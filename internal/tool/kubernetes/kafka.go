@@ -129,18 +129,6 @@ func (in *invocation) findRack(label string) (string, error) {
 	return rack, replaceFile(cache, rack)
 }
 
-// clientSettings returns the settings with which a tool in the pod connects to the inter-broker listener.
-func clientSettings(server map[string]string) map[string]string {
-	client := map[string]string{}
-	for key, value := range server {
-		if strings.HasPrefix(key, "ssl.keystore.") || strings.HasPrefix(key, "ssl.truststore.") {
-			client[key] = value
-			client["security.protocol"] = "SSL"
-		}
-	}
-	return client
-}
-
 func (in *invocation) formatIfEmpty(cfg *config.Server) error {
 	clusterID := in.options.ValueOr("cluster-id", "")
 	found, err := storage.Check(vfs.OS(), storage.NodeOf(cfg), clusterID)

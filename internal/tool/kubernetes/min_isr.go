@@ -35,7 +35,7 @@ func (a *kafkaAdmin) storeMinISR(ctx context.Context, change rollout.MinISR) err
 		return err
 	}
 	for name, topic := range topics {
-		if !change.Exempts(topic.Partitions.NumReplicas()) {
+		if !change.Exempts(stored, topic.Partitions.NumReplicas()) {
 			continue
 		}
 		if err := a.exemptTopic(ctx, admin, name, stored); err != nil {

@@ -14,8 +14,9 @@ import (
 
 // addNodeSuperUser adds the user of the nodes' certificate to super.users. All pods share that certificate.
 func addNodeSuperUser(settings map[string]string) error {
+	client := clientSettings(settings)
 	store := certs.Store{
-		Type: "PEM", Path: settings["ssl.keystore.location"], KeyPassword: settings["ssl.key.password"],
+		Type: "PEM", Path: client["ssl.keystore.location"], KeyPassword: client["ssl.key.password"],
 	}
 	pairs, err := store.KeyPairs()
 	if err != nil {

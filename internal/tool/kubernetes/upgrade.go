@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -85,10 +86,12 @@ func (in *invocation) runHook(hook func(*upgrade, context.Context) error) error 
 	if err != nil {
 		return err
 	}
+	client := maps.Clone(in.settings)
+	maps.Copy(client, clientSettings(in.settings))
 	return hook(&upgrade{
 		api:       api,
 		set:       set,
-		brokers:   &kafkaAdmin{env: in.env, settings: in.settings, rate: rate, maxDiskPercent: diskPercent},
+		brokers:   &kafkaAdmin{env: in.env, settings: client, rate: rate, maxDiskPercent: diskPercent},
 		checkStop: in.checkStop,
 		patience:  stopPatience,
 		out:       in.env.Out,
@@ -96,8 +99,10 @@ func (in *invocation) runHook(hook func(*upgrade, context.Context) error) error 
 		replicas:       int32(replicas),
 		pods:           in.options.ValueOr("pods", ""),
 		lastController: int32(lastController),
-		minISR:         rollout.MinISR{New: minISR, Explicit: in.options.Has("explicit-min-isr")},
 		fixed:          in.options.ValueOr("fixed", ""),
+		minISR: rollout.MinISR{
+			New: minISR, Explicit: in.options.Has("explicit-min-isr"), Raise: in.options.Has("raise-min-isr"),
+		},
 	}, context.Background())
 }
 

@@ -83,7 +83,7 @@ func TestTheHookAsksBeforeTheFirstStop(t *testing.T) {
 		ready        int
 		needed, want string // a pod that must not stop, and the calls
 	}{
-		"healthy":         {upgrade{pods: "new", minISR: raised}, 3, "", "kk-2 minISR{1 2 false}"},
+		"healthy":         {upgrade{pods: "new", minISR: raised}, 3, "", "kk-2 minISR{1 2 false false}"},
 		"a pod is down":   {upgrade{pods: "new", minISR: raised}, 2, "kk-2", "kk-2"},
 		"all are down":    {upgrade{pods: "new", minISR: raised, lastController: 1002}, 0, "", ""},
 		"the same pods":   {upgrade{pods: "old"}, 2, "", ""},

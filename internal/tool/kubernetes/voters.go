@@ -79,7 +79,7 @@ func (v *voter) whenReady(ctx context.Context) {
 	if _, err := readOrRecord(v.countFile(), len(v.addrs)); err != nil {
 		v.warn("the number of voters was not recorded: " + err.Error())
 	}
-	if v.isFirst && v.options.Has("dynamic-voters") {
+	if v.isFirst && (v.options.Has("dynamic-voters") || v.options.Has("dynamic-voters-if-new")) {
 		_ = await(ctx, v.env.Out, v.makeQuorumDynamic) // It fails only when the pod stops.
 	}
 }
@@ -103,6 +103,16 @@ func (v *voter) makeQuorumDynamic(ctx context.Context) error {
 	if v.isQuorumDynamic(ctx) {
 		return nil
 	}
+	if !v.options.Has("dynamic-voters") {
+		isNew, err := v.isNewInstallation(ctx)
+		if err != nil {
+			return fmt.Errorf("the voters stay static until the API server answers, or controllers.dynamic is true: %w", err)
+		}
+		if !isNew {
+			fmt.Fprintln(v.env.Out, "The voters stay static. To change that permanently, set controllers.dynamic=true.")
+			return nil
+		}
+	}
 	const upgradeOnly = 1
 	req := kmsg.NewPtrUpdateFeaturesRequest()
 	req.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{
@@ -118,6 +128,22 @@ func (v *voter) makeQuorumDynamic(ctx context.Context) error {
 		return fmt.Errorf("the voters are still static:\n%w", err)
 	}
 	return nil
+}
+
+// isNewInstallation reports whether the StatefulSet has no earlier version to roll back to. An older chart
+// cannot replace the volume of a dynamic voter. A template cannot decide this, because Argo CD renders every
+// upgrade as an installation.
+func (v *voter) isNewInstallation(ctx context.Context) (bool, error) {
+	set, setErr := v.statefulSet()
+	api, apiErr := connectAPI(v.env.Getenv)
+	if err := cmp.Or(setErr, apiErr); err != nil {
+		return false, err
+	}
+	live, err := api.get(ctx, set.path())
+	if err != nil {
+		return false, err
+	}
+	return live.Metadata.Generation == 1, nil
 }
 
 // tryVoters sends a request to one voter after the other, until an answer passes the check.

@@ -3,7 +3,7 @@
 image:
   # Required: the image of Kalda's Dockerfile, with your registry.
   repository: ""
-  # The default is the chart's appVersion.
+  # The default is the chart's appVersion. With a tag of 0.4, upgrades do not ask can-stop, and the voters stay static.
   tag: ""
   pullPolicy: IfNotPresent
   # Names of secrets.
@@ -17,7 +17,8 @@ server: kafka
 replicas: 3
 
 # Gives Kafka the remaining defaults of `kalda init`: every record is synced before it is acknowledged, clients do not create
-# topics by using them, and a silent pod loses its partitions after 2 s instead of 3 s.
+# topics by using them, and a silent pod loses its partitions after 2 s instead of 3 s. An upgrade also raises a stored
+# min.insync.replicas that is below the default for the number of brokers.
 production: false
 
 # Kalda sizes its buffers and caches from the memory limit, which must be at least 128Mi.
@@ -37,8 +38,8 @@ controllers:
   # If false, the first brokers are also the controllers. If true, those have their own pods, with ids from 1000. Fixed.
   dedicated: false
   # Makes the quorum dynamic (kraft.version=1) once all voters run, so that one with a new volume votes only after it has caught up.
-  # That cannot be undone. --reuse-values from a chart without this value leaves it off.
-  dynamic: true
+  # That cannot be undone. Without this value, an install does it, and an upgrade does not.
+  # dynamic: true
   # For dedicated controllers.
   resources:
     requests: {cpu: 100m}
@@ -63,7 +64,7 @@ racks:
 
 tls:
   # A secret with tls.key, tls.crt and ca.crt, as cert-manager writes it. It turns on TLS for every port, and is reloaded when it
-  # changes. The certificate must be valid for servers and clients, and name RELEASE.NAMESPACE.svc,
+  # changes. The certificate must be valid for servers and clients, and name RELEASE.NAMESPACE.svc, RELEASE-http.NAMESPACE.svc,
   # *.RELEASE-nodes.NAMESPACE.svc.cluster.local and the external hosts. Whether there is a secret is fixed.
   secret: ""
   # Whether clients need a certificate from that authority. Nodes always do.
@@ -120,7 +121,7 @@ console:
   # Whether it shows records and znode data.
   showContents: false
 
-# A schema registry on the brokers, at port 8081 of the clients' Service. It has the clients' TLS, logins and ACLs.
+# A schema registry on the brokers, at port 8081 of the Service RELEASE-http. It has the clients' TLS, logins and ACLs.
 schemaRegistry:
   enabled: false
 

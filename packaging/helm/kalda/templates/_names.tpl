@@ -17,7 +17,7 @@ kalda.{{ .Release.Namespace }}.{{ include "kalda.name" . }}
 {{ include "kalda.name" . }}.{{ .Release.Namespace }}.svc
 {{- end }}
 
-{{/* Where hooks and probes reach the brokers. The Service leads only to ready pods, of which there may be none. */}}
+{{/* Where hooks and probes reach the brokers. The Service may lead to a pod that is down. */}}
 {{- define "kalda.brokers" -}}
 {{ include "kalda.serviceHost" . }}:9091,{{ include "kalda.name" . }}-0.{{ include "kalda.domain" . }}:9091
 {{- end }}
@@ -35,6 +35,11 @@ kalda.{{ .Release.Namespace }}.{{ include "kalda.name" . }}
 {{/* Not empty if the brokers serve a schema registry. Values that are reused from an older chart lack the section. */}}
 {{- define "kalda.hasRegistry" -}}
 {{ if and (eq .Values.server "kafka") (.Values.schemaRegistry).enabled }}true{{ end }}
+{{- end }}
+
+{{/* Not empty if the values keep the image of Kalda 0.4, which refuses newer options and has no port 9403. */}}
+{{- define "kalda.hasOldImage" -}}
+{{ if regexMatch `^v?0\.4\b` (default "" .Values.image.tag) }}true{{ end }}
 {{- end }}
 
 {{/* Selects every server of the release. */}}

@@ -67,6 +67,7 @@ spec: {{- include "kalda.serverPod" . | nindent 2 }}
 {{- $v := .Values }}
 {{- $isBroker := eq .set.component "kafka" }}
 {{- $hasRack := and $isBroker (not (empty $v.racks.label)) }}
+{{- $hasOldImage := include "kalda.hasOldImage" . }}
 {{- $scheme := include "kalda.httpScheme" . | upper }}
 {{- $secrets := dict "tls" $v.tls.secret }}
 {{- if ne .set.component "controller" }}
@@ -103,20 +104,28 @@ containers:
     args:
       - {{ $v.server }}
       - --run-dir=/run/kalda
+      {{- if eq $v.server "kafka" }}
+      - --cluster-id={{ include "kalda.clusterId" . }}
+      {{- end }}
+      {{- if not $hasOldImage }}
       - --probe-listener=:9403
       - --stateful-set={{ .Release.Namespace }}/{{ .set.name }}
       - --domain={{ include "kalda.domain" . }}
       - --first-id={{ .set.firstId }}
       - --pause={{ $v.pod.minReadySeconds }}
       {{- if eq $v.server "kafka" }}
-      - --cluster-id={{ include "kalda.clusterId" . }}
       - --brokers={{ include "kalda.brokers" . }}
-      {{- if and $v.controllers.dynamic (gt (int $v.controllers.count) 1) }}
+      {{- if gt (int $v.controllers.count) 1 }}
+      {{- if $v.controllers.dynamic }}
       - --dynamic-voters
+      {{- else if not (hasKey $v.controllers "dynamic") }}
+      - --dynamic-voters-if-new
+      {{- end }}
       {{- end }}
       {{- end }}
       {{- if $v.acls.enabled }}
       - --node-super-user
+      {{- end }}
       {{- end }}
       {{- if $secrets.users }}
       - --users=/mnt/users
@@ -166,9 +175,13 @@ containers:
       periodSeconds: 10
       timeoutSeconds: 5
       failureThreshold: 6
-    {{- /* This port repeats the server's answer. In a rollout it first waits until the next pod can stop. */}}
     readinessProbe:
+      {{- if $hasOldImage }}
+      httpGet: {path: /health/ready, port: 9404, scheme: {{ $scheme }}}
+      {{- else }}
+      {{- /* This port repeats the server's answer. In a rollout it first waits until the next pod can stop. */}}
       httpGet: {path: /health/ready, port: 9403, scheme: HTTP}
+      {{- end }}
       periodSeconds: 2
       timeoutSeconds: 5
     volumeMounts:

@@ -47,9 +47,7 @@ advertised.listeners:
   - EXTERNAL://{{ $v.external.host | default "{machineIP}" }}:{{ eq $v.external.type "NodePort" | ternary "{nodePort}" "9094" }}
   {{- end }}
 {{- end }}
-config.providers: dir,env
-config.providers.dir.class: org.apache.kafka.common.config.provider.DirectoryConfigProvider
-config.providers.env.class: org.apache.kafka.common.config.provider.EnvVarConfigProvider
+{{ include "kalda.kafka.providers" . }}
 {{- if $v.tls.secret }}
 {{ include "kalda.kafka.stores" . }}
 ssl.client.auth: required
@@ -93,6 +91,12 @@ kalda.schema.registry.listener: ":8081"
 
 {{- define "kalda.kafka.clientListeners" -}}
 [{{ if eq .set.component "kafka" }}client{{ if .Values.external.enabled }}, external{{ end }}{{ end }}]
+{{- end }}
+
+{{- define "kalda.kafka.providers" -}}
+config.providers: dir,env
+config.providers.dir.class: org.apache.kafka.common.config.provider.DirectoryConfigProvider
+config.providers.env.class: org.apache.kafka.common.config.provider.EnvVarConfigProvider
 {{- end }}
 
 {{- define "kalda.kafka.stores" -}}
@@ -189,6 +193,9 @@ kalda.console.contents: {{ .Values.console.showContents | ternary "all" "none" }
 {{- define "kalda.settings" -}}
 {{- $owned := include (printf "kalda.%s.owned" .Values.server) . | fromYaml }}
 {{- $settings := include (printf "kalda.%s.defaults" .Values.server) . | fromYaml | merge (deepCopy $owned) }}
+{{- if include "kalda.hasOldImage" . }}
+  {{- $settings = omit $settings "controller.quorum.auto.join.enable" "kalda.http.anonymous.enable" "kalda.reachability.timeout.ms" }}
+{{- end }}
 {{- /* These would give all pods one identity, change the members or ports, or put data outside the claim. */}}
 {{- $reserved := list "node.id" "broker.id" "broker.rack" "zookeeper.connect" "controller.quorum.bootstrap.servers"
   "log.dir" "metadata.log.dir" "dataLogDir" "clientPort" "reconfigEnabled" "dynamicConfigFile" }}

@@ -18,6 +18,8 @@
 
 {{- if and (not $v.tls.secret) (or $v.tls.clientAuth $v.sasl.secret $v.acls.enabled) }}
   {{- fail "tls.clientAuth, sasl.secret and acls.enabled need tls.secret, by which the nodes identify each other" }}
+{{- else if and $v.acls.enabled (not $v.acls.nodeSubject) (include "kalda.hasOldImage" .) }}
+  {{- fail "with this image.tag, acls.enabled needs acls.nodeSubject, the subject of the certificate in tls.secret" }}
 {{- else if and (not $v.acls.enabled) (or $v.acls.nodeSubject $v.acls.superUsers) }}
   {{- fail "acls.nodeSubject and acls.superUsers need acls.enabled; without it every user may do everything" }}
 {{- end }}

@@ -14,7 +14,7 @@ metadata:
   {{- end }}
 spec:
   type: {{ $external.type }}
-  publishNotReadyAddresses: {{ $isBroker }}
+  publishNotReadyAddresses: true
   {{- with $external.sourceRanges }}
   loadBalancerSourceRanges: {{ toJson . }}
   {{- end }}

@@ -1,5 +1,16 @@
 {{- /* The hooks compare the values with the live StatefulSet when they run. So they need no lookup, and work in a rollback. */}}
 {{- $v := .Values }}
+{{- /* A hook connects as the nodes do, so it needs their TLS settings, and the variables that those may name. */}}
+{{- $tls := dict }}
+{{- range $key, $value := $v.config }}
+  {{- if and (regexMatch `^(listener\.name\.internal\.)?ssl\.` $key) (not (kindIs "invalid" $value)) }}
+    {{- $_ := set $tls $key $value }}
+  {{- end }}
+{{- end }}
+{{- $namesSecrets := contains "${" (toJson $tls) }}
+{{- if $namesSecrets }}
+  {{- $tls = merge $tls (include "kalda.kafka.providers" . | fromYaml) }}
+{{- end }}
 {{- range eq $v.server "kafka" | ternary (list "before-upgrade" "after-upgrade") (list "before-upgrade") }}
 ---
 apiVersion: batch/v1
@@ -52,10 +63,23 @@ spec:
             - --stateful-set={{ $.Release.Namespace }}/{{ include "kalda.name" $ }}
             - --replicas={{ $v.replicas }}
             - --fixed={{ include "kalda.fixed" $ }}
+            {{- if not (include "kalda.hasOldImage" $) }}
             - --pods={{ include "kalda.podsChecksum" $ }}
             - --domain={{ include "kalda.domain" $ }}
             {{- if $v.controllers.dedicated }}
             - --last-controller={{ add 999 $v.controllers.count }}
+            {{- end }}
+            {{- if eq $v.server "kafka" }}
+            {{- with get (default dict $v.config) "min.insync.replicas" }}
+            - --min-isr={{ int . }}
+            - --explicit-min-isr
+            {{- else }}
+            - --min-isr={{ get (include "kalda.kafka.defaults" $ | fromYaml) "min.insync.replicas" }}
+            {{- if $v.production }}
+            - --raise-min-isr
+            {{- end }}
+            {{- end }}
+            {{- end }}
             {{- end }}
             {{- with get (default dict $v.config) "kalda.balancer.throttle.bytes.per.second" }}
             - --throttle={{ include "kalda.text" . }}
@@ -64,12 +88,6 @@ spec:
             - --max-disk-percent={{ . }}
             {{- end }}
             {{- if eq $v.server "kafka" }}
-            {{- with get (default dict $v.config) "min.insync.replicas" }}
-            - --min-isr={{ int . }}
-            - --explicit-min-isr
-            {{- else }}
-            - --min-isr={{ get (include "kalda.kafka.defaults" $ | fromYaml) "min.insync.replicas" }}
-            {{- end }}
             - bootstrap.servers={{ include "kalda.brokers" $ }}
             {{- if $v.tls.secret }}
             - security.protocol=SSL
@@ -78,6 +96,10 @@ spec:
             {{- else }}
             {{- include "kalda.arguments" (include "kalda.zookeeper.owned" $ | fromYaml) | trim | nindent 12 }}
             {{- end }}
+            {{- include "kalda.arguments" $tls | trim | nindent 12 }}
+          {{- if and $namesSecrets $v.pod.env }}
+          env: {{- toYaml $v.pod.env | nindent 12 }}
+          {{- end }}
       {{- with $v.tls.secret }}
           volumeMounts:
             - {name: tls, mountPath: /mnt/tls, readOnly: true}

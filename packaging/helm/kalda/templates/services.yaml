@@ -19,7 +19,8 @@ spec:
     - {name: tcp-election, port: 3888}
     {{- end }}
 ---
-# The clients' address. It leads only to ready pods, because many clients have no other address to try.
+# The clients' address. Brokers still serve while none is ready, as with full disks or without a quorum, and their clients
+# try again if they reach a pod that is down. So only an ensemble's address is limited to ready pods.
 apiVersion: v1
 kind: Service
 metadata:
@@ -27,7 +28,7 @@ metadata:
   namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "kalda.labels" $ | nindent 4 }}
 spec:
-  publishNotReadyAddresses: false
+  publishNotReadyAddresses: {{ eq .Values.server "kafka" }}
   selector: {{- include "kalda.selector" . | nindent 4 }}
     app.kubernetes.io/component: {{ .Values.server }}
   ports:
@@ -39,3 +40,21 @@ spec:
     {{- if include "kalda.hasRegistry" . }}
     - {name: registry, port: 8081}
     {{- end }}
+{{- if eq .Values.server "kafka" }}
+---
+# The address for HTTP clients, many of which do not try again. It leads only to ready pods.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "kalda.name" $ }}-http
+  namespace: {{ quote $.Release.Namespace }}
+  labels: {{- include "kalda.labels" $ | nindent 4 }}
+spec:
+  selector: {{- include "kalda.selector" . | nindent 4 }}
+    app.kubernetes.io/component: kafka
+  ports:
+    - {name: console, port: 9404}
+    {{- if include "kalda.hasRegistry" . }}
+    - {name: registry, port: 8081}
+    {{- end }}
+{{- end }}

@@ -19,6 +19,9 @@ spec:
   {{- end }}
   {{- /* No pod is ready before a majority runs. Upgrades still replace one pod at a time. */}}
   podManagementPolicy: Parallel
+  {{- if include "kalda.hasOldImage" $ }}
+  minReadySeconds: {{ $.Values.pod.minReadySeconds }}
+  {{- end }}
   selector:
     matchLabels: {{- include "kalda.setSelector" $context | nindent 6 }}
   template: {{- include "kalda.podTemplate" $context | nindent 4 }}
