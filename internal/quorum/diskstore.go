@@ -358,25 +358,42 @@ func (s *diskStore) retryWhileFull(fn func() error) error {
 	}
 }
 
-// Read implements Store.
+// Read implements Store. It reads across segments, because a pipeline counts the whole range as sent.
 func (s *diskStore) Read(from, bound kraft.Offset, limit int) ([]byte, error) {
-	slice, err := s.log.Read(from, bound, limit, true)
-	if err != nil {
+	raw, next, err := s.readSegment(nil, from, bound, limit)
+	for err == nil && from < next && next < bound && len(raw) < limit {
+		from = next
+		raw, next, err = s.readSegment(raw, from, bound, limit)
+	}
+	if len(raw) == 0 {
 		return nil, err
+	}
+	return raw, nil // An error in a later segment is reported by the read that begins there.
+}
+
+// readSegment appends complete batches of one segment to raw, up to a total of limit bytes. It returns the
+// offset after them, or NoOffset if the read cannot continue.
+func (s *diskStore) readSegment(
+	raw []byte, from, bound kraft.Offset, limit int,
+) ([]byte, kraft.Offset, error) {
+	next := kraft.NoOffset
+	slice, err := s.log.Read(from, bound, limit-len(raw), len(raw) == 0)
+	if err != nil {
+		return raw, next, err
 	}
 	defer slice.Release()
-	b, err := slice.AppendTo(make([]byte, 0, slice.Len()))
+	b, err := slice.AppendTo(slices.Grow(raw, slice.Len()))
 	if err != nil {
-		return nil, err
+		return raw, next, err
 	}
-	remaining := b
-	for {
-		_, rest, err := batch.Next(remaining)
+	for remaining := b[len(raw):]; len(remaining) > 0; {
+		v, rest, err := batch.Next(remaining)
 		if err != nil {
-			return b[:len(b)-len(remaining)], nil
+			return b[:len(b)-len(remaining)], kraft.NoOffset, nil
 		}
-		remaining = rest
+		remaining, next = rest, v.LastOffset()+1
 	}
+	return b, next, nil
 }
 
 // Roll implements Store.

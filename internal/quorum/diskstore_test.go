@@ -84,3 +84,21 @@ func TestTruncationInsideABatchIsRefused(t *testing.T) {
 		t.Errorf("before the batch: the log ends at %d after: %v", s.log.EndOffset(), err)
 	}
 }
+
+// A pipeline counts the whole range as sent, so a short read would stall its follower.
+func TestAReadContinuesInTheNextSegment(t *testing.T) {
+	s := storeWithSnapshot(t, kraft.SnapshotID{}, false)
+	var size int
+	for offset := kraft.Offset(5); offset < 8; offset++ {
+		data, err := batch.Build(nil, batch.MetaWithoutProducer(offset, 1, 0), []batch.Record{{Value: []byte("v")}})
+		if err := errors.Join(err, s.Roll(), s.Append([]kraft.Batch{{Data: data}})); err != nil {
+			t.Fatal(err)
+		}
+		size = len(data)
+	}
+	for limit, batches := range map[int]int{1: 1, 2 * size: 2, 4*size - 1: 3, 100 * size: 4} {
+		if raw, err := s.Read(3, 7, limit); err != nil || len(raw) != batches*size {
+			t.Errorf("limit %d: got %d batches, want %d: %v", limit, len(raw)/size, batches, err)
+		}
+	}
+}
