@@ -77,11 +77,17 @@ func (n *Node) meetLeader(in *introduction) {
 	if voters == nil { // The leader runs an earlier release. These are the addresses that it does tell.
 		voters = slices.Concat(in.Peers, in.Identity.foundingPeers())
 	}
-	switch own := n.identity.Load(); {
+	own := n.identity.Load()
+	founders := own.foundingPeers()
+	hasGrown := slices.ContainsFunc(voters, func(p Peer) bool { return !slices.Contains(founders, p) })
+	switch {
 	case !n.isOldCluster(in, voters):
 	case own.ClusterID == "":
 		n.invitation.Store(in)
-	case own.isFounder() && slices.Contains(own.foundingPeers(), *n.cfg.self()):
+	case !hasGrown:
+		// The same members have founded both clusters, so this one may be the older. The node stops without
+		// oldClusterFile when most of its peers reject it.
+	case own.isFounder() && slices.Contains(founders, *n.cfg.self()):
 		// A folder that was founded at another address is merely misplaced, which checkCluster reports.
 		n.stopForOldCluster(in)
 	}

@@ -2,6 +2,7 @@ package raft
 
 import (
 	"context"
+	"maps"
 	"testing"
 	"time"
 )
@@ -144,5 +145,28 @@ func TestEmptiedExplicitFounderRejoins(t *testing.T) {
 		c.must(c.nodes[1].AddVoter(c.ctx(), member(1)))
 		c.stop(2)
 		c.expect(1, "a", "b")
+	})
+}
+
+// The members have once started without their volumes, and have founded a cluster in the empty folders.
+func TestOriginalFolderIsNotMarkedAsASecondCluster(t *testing.T) {
+	withCluster(t, 3, func(c *cluster) {
+		c.grow(3, 3)
+		volumes := maps.Clone(c.disks)
+		c.emptyFounders()
+		c.start(1, 2, 3)
+		c.propose(1, "stray")
+		c.stop(1, 2, 3)
+		c.disks[1] = volumes[1]
+		c.net.Isolate(host(1))
+		c.start(1, 2, 3)
+		c.propose(2, "stray")
+		c.nodes[1].meetLeader(c.nodes[2].introduce())
+		c.net.Heal()
+		wantError(c, c.failureOf(1), "", ErrWrongCluster)
+		c.stop(2, 3)
+		c.disks = volumes
+		c.start(1, 2, 3)
+		c.expect(1, "a")
 	})
 }
