@@ -199,3 +199,53 @@ func TestTheNextBatchWaitsBrieflyForCallersThatProposeAgain(t *testing.T) {
 		}
 	})
 }
+
+func TestACommitDoesNotWaitForANewConnection(t *testing.T) {
+	for _, limit := range []int{2, 3, 4, 10} {
+		withCluster(t, 2, func(c *cluster) {
+			c.net.SetLatency(roundTrip / 2)
+			c.start(2)
+			l, err := c.net.Host(host(1)).Listen(member(1).Addr)
+			c.must(err)
+			c.config.Listener = limitedListener{l, make(chan struct{}, limit)}
+			c.start(1)
+			c.must(c.nodes[1].TransferLeadership(c.ctx(), 1))
+			var slowest time.Duration
+			for i := range 120 {
+				if i == 25 {
+					time.Sleep(600 * time.Millisecond) // The pipeline narrows while connections are in the backlog.
+				}
+				began := time.Now()
+				c.propose(1, "x")
+				slowest = max(slowest, time.Since(began))
+			}
+			if slowest > 3*roundTrip {
+				c.Errorf("limit %d: a command took %v", limit, slowest)
+			}
+		})
+	}
+}
+
+func TestConnectionsFollowTheLoad(t *testing.T) {
+	withCluster(t, 3, func(c *cluster) {
+		c.startDistant()
+		before := c.net.Connections(host(2), host(1))
+		expectAdded := func(load string, limit int) {
+			if added := c.net.Connections(host(2), host(1)) - before; added > limit {
+				c.Errorf("%s needs %d more connections", load, added)
+			}
+		}
+		for range 3 {
+			c.roundTripsPerCommand(1, time.Microsecond)
+		}
+		expectAdded("one caller", 5) // The pipeline goes on growing while its new connections open.
+		c.roundTripsPerCommand(20, roundTrip)
+		for i := range 40 { // An idle controller also writes a record twice a second.
+			time.Sleep(time.Duration(480+2*i) * time.Millisecond)
+			c.propose(1, "x")
+			if i > 12 {
+				expectAdded("an occasional command", 0)
+			}
+		}
+	})
+}

@@ -44,7 +44,8 @@ type link struct {
 	addr    atomic.Pointer[string]
 	abandon context.CancelFunc // It cancels the latest request.
 	calls   atomic.Int32       // The requests that have not returned, including abandoned ones.
-	failing atomic.Bool        // The latest request failed, and the failure was logged.
+	failing atomic.Bool        // The latest request failed.
+	warned  atomic.Bool        // A failure has been logged since the latest response.
 }
 
 func newPeers(cfg *Config, deliver func(kraft.Input)) *peers {
@@ -145,12 +146,18 @@ func (p *peers) call(ctx context.Context, l *link, s *kraft.Send) kraft.Input {
 	}
 	if err == nil {
 		l.failing.Store(false)
+		l.warned.Store(false)
 		return kraft.IncomingResponse{RequestID: s.RequestID, Body: body}
 	}
 	unsupported := errors.Is(err, peer.ErrUnsupportedVersion)
 	abandoned := errors.Is(err, context.Canceled) || errors.Is(err, peer.ErrClosed)
-	if !unsupported && !abandoned && !l.failing.Swap(true) {
-		p.cfg.Logger.Warn("cannot reach a member of the quorum; retrying", "error", err)
+	if !unsupported && !abandoned {
+		l.failing.Store(true)
+		if s.Pipelined { // The leader may only be at its limit of connections. The next ordinary fetch tells.
+			p.cfg.Logger.Debug("a pipelined fetch has failed", "error", err)
+		} else if !l.warned.Swap(true) {
+			p.cfg.Logger.Warn("cannot reach a member of the quorum; retrying", "error", err)
+		}
 	}
 	return kraft.RequestFailed{
 		RequestID: s.RequestID, Unsupported: unsupported,

@@ -59,6 +59,7 @@ type Core struct {
 	pipeline       *pipeline // Follower: nil while it makes ordinary fetches, one at a time.
 	nextPipelineAt time.Time // When the backoff after an aborted pipeline ends.
 	roundTrips     roundTrips
+	activity       logActivity
 
 	nextContact               int        // The index into contacts() of the next one to ask for the leader.
 	lastFailedFetchEndpoint   Endpoint   // Where the latest Fetch went, if it failed.

@@ -18,7 +18,9 @@ const (
 	roundTripPerFetch = time.Millisecond
 	// minPipelineWidth leaves a request at the leader while the response to another is on its way.
 	minPipelineWidth = 2
-	// After so many fetch timeouts without a record, a pipeline ends and frees its connections.
+	// If the leader parks a request for so many round trips before it has records, it has requests to spare.
+	spareRoundTrips = 2
+	// If the log has not been busy for so many fetch timeouts, a pipeline ends and frees its connections.
 	idleFetchTimeouts = 5
 )
 
@@ -30,7 +32,8 @@ type logPipeline struct {
 	unsynced     []Offset     // The end offsets of the responses that are being synced.
 	acknowledged Offset       // The offset of the latest request.
 	leaderHW     Offset       // The highest high watermark in any response.
-	appendedAt   time.Time    // When a response last had records.
+	wantedWidth  int          // The pipeline grows to this width with its next acknowledgement.
+	lastAddedID  uint64       // The latest request that made it grow.
 }
 
 type earlyFetch struct {
@@ -52,6 +55,25 @@ func (r *roundTrips) add(d time.Duration) {
 // shortest is zero until all samples are taken.
 func (r *roundTrips) shortest() time.Duration { return slices.Min(r.samples[:]) }
 
+// logActivity tells a busy log from one that gets an occasional record, as an idle controller's does.
+type logActivity struct {
+	recordsAt time.Time // When a response last had records.
+	busyAt    time.Time // When such a response last followed another closely.
+}
+
+// noteActivity reports whether r shows that the log is busy.
+func (c *Core) noteActivity(r *FetchResponse) bool {
+	if len(r.Batches) == 0 {
+		return false
+	}
+	busy := c.now.Sub(c.activity.recordsAt) < c.roundTrips.shortest()+c.cfg.FetchWait/2
+	c.activity.recordsAt = c.now
+	if busy {
+		c.activity.busyAt = c.now
+	}
+	return busy
+}
+
 // maybePipelineLog is called when the batches of an ordinary Fetch have been appended. The leader has thereby
 // confirmed that this log is a prefix of its own.
 func (c *Core) maybePipelineLog(from *peer, r *FetchResponse) {
@@ -59,15 +81,16 @@ func (c *Core) maybePipelineLog(from *peer, r *FetchResponse) {
 		return
 	}
 	c.roundTrips.add(c.now.Sub(from.sentAt) - r.Pipeline.Parked)
-	busy := len(r.Batches) > 0 && r.Pipeline.Parked < distantRoundTrip
-	worthwhile := busy && c.roundTrips.shortest() >= distantRoundTrip
+	busy := c.noteActivity(r)
+	worthwhile := busy && r.Pipeline.Parked < distantRoundTrip && c.roundTrips.shortest() >= distantRoundTrip
 	healthy := from.id == c.leader && !r.HasInvalidData && c.lost == EpochEnd{}
 	if !worthwhile || !healthy || !c.mayStartPipeline() {
 		return
 	}
 	c.info("pipelining fetches of the log, because a round trip to the leader takes %v", c.roundTrips.shortest())
 	c.startPipeline(&pipeline{width: minPipelineWidth, log: &logPipeline{
-		id: max(c.rng.Uint64(), 1), acknowledged: c.syncedEnd, leaderHW: r.HighWatermark, appendedAt: c.now,
+		id: max(c.rng.Uint64(), 1), acknowledged: c.syncedEnd, leaderHW: r.HighWatermark,
+		wantedWidth: minPipelineWidth,
 		// The leader begins at the first request's offset, so all requests wait for the sync.
 		unsynced: slices.Repeat([]Offset{c.log.End}, minPipelineWidth),
 	}})
@@ -77,8 +100,15 @@ func (c *Core) fillLogPipeline() {
 	p, l := c.pipeline, c.pipeline.log
 	l.unsynced = slices.DeleteFunc(l.unsynced, func(end Offset) bool { return end <= c.syncedEnd })
 	used := len(p.inFlight) + len(l.early) + len(l.unsynced)
+	acknowledges := c.syncedEnd > l.acknowledged
+	grows := acknowledges && l.wantedWidth > p.width
+	if grows {
+		// An added request that was sent earlier would take the idle connection. The acknowledgement would then
+		// wait for a new one, which needs several round trips, or which the leader has no room for.
+		p.width = l.wantedWidth
+	}
 	room := p.width - used
-	if c.syncedEnd > l.acknowledged && used < c.cfg.MaxFetches {
+	if acknowledges && used < c.cfg.MaxFetches {
 		room = max(room, 1) // The acknowledgement is due even if the width has shrunk.
 	}
 	for range room {
@@ -88,6 +118,9 @@ func (c *Core) fillLogPipeline() {
 			HighWatermark: c.hw, MaxWait: c.cfg.FetchWait, MaxBytes: cmp.Or(c.cfg.FetchMaxBytes, p.window.size),
 			Pipeline: &PipelineRequest{ID: l.id, Width: p.width},
 		})
+	}
+	if grows {
+		l.lastAddedID = c.lastRequestID
 	}
 }
 
@@ -101,6 +134,7 @@ func (c *Core) onPipelinedFetch(request pipelinedRequest, r *FetchResponse) bool
 	c.roundTrips.add(took)
 	c.adaptWindow(request.id, payloadBytes(r), took)
 	c.adaptWidth(r)
+	c.noteActivity(r)
 	if len(l.early) == 0 { // Otherwise the timer runs until the missing response arrives.
 		p.stallAt = c.now.Add(c.cfg.FetchWait)
 	}
@@ -113,23 +147,28 @@ func (c *Core) onPipelinedFetch(request pipelinedRequest, r *FetchResponse) bool
 		}
 		l.early = slices.Delete(l.early, 0, 1)
 	}
-	idle := c.now.Sub(l.appendedAt) >= idleFetchTimeouts*c.cfg.FetchTimeout
+	idle := c.now.Sub(c.activity.busyAt) >= idleFetchTimeouts*c.cfg.FetchTimeout
 	if idle || c.roundTrips.shortest() < distantRoundTrip/2 {
 		c.pipeline = nil
 	}
 	return true
 }
 
-// adaptWidth adds a request for each that has brought records, and removes each that the leader did not need.
+// adaptWidth adds a request for each that has soon brought records, and removes each that the leader did not
+// need. It removes none while an added one is unanswered. That may be in the leader's backlog of connections,
+// and the pipeline must not be left with only such requests.
 func (c *Core) adaptWidth(r *FetchResponse) {
-	width := c.pipeline.width
-	if len(r.Batches) > 0 {
-		width++
-	} else if r.Pipeline.Parked >= c.cfg.FetchWait/2 {
-		width--
+	p, l, roundTrip := c.pipeline, c.pipeline.log, c.roundTrips.shortest()
+	allConnected := len(p.inFlight) == 0 || p.inFlight[0].id > l.lastAddedID
+	switch {
+	case len(r.Batches) > 0 && r.Pipeline.Parked < spareRoundTrips*roundTrip:
+		l.wantedWidth++
+	case len(r.Batches) == 0 && r.Pipeline.Parked >= c.cfg.FetchWait/2 && allConnected:
+		l.wantedWidth--
 	}
-	limit := min(c.cfg.MaxFetches, int(c.roundTrips.shortest()/roundTripPerFetch))
-	c.pipeline.width = max(min(width, limit), minPipelineWidth)
+	limit := min(c.cfg.MaxFetches, int(roundTrip/roundTripPerFetch))
+	l.wantedWidth = max(min(l.wantedWidth, limit), minPipelineWidth)
+	p.width = min(p.width, l.wantedWidth)
 }
 
 // appendPipelined reports whether the response continues the log. It skips the batches that the log already
@@ -144,7 +183,6 @@ func (c *Core) appendPipelined(r earlyFetch) bool {
 	}
 	if len(batches) > 0 {
 		l.unsynced = append(l.unsynced, c.log.End)
-		l.appendedAt = c.now
 		c.pipeline.stallAt = c.now.Add(c.cfg.FetchWait)
 	}
 	c.followHighWatermark(l.leaderHW, r.sentAt)

@@ -132,6 +132,28 @@ func TestIdlePipelineEnds(t *testing.T) {
 	l.want("width after 12 s", l.leader.PipelineWidth(), 1)
 }
 
+func TestOccasionalRecordsEndAPipeline(t *testing.T) {
+	l := newLongLink(t)
+	for range 24 {
+		l.travel(50)
+		l.append(1)
+	}
+	l.want("width after 12 s", l.leader.PipelineWidth(), 1)
+}
+
+func TestPipelineKeepsItsOpenConnectionsWhileNewOnesWait(t *testing.T) {
+	l := newLongLink(t)
+	l.follower.cfg.MaxFetches, l.follower.pipeline.log.wantedWidth = 6, 6
+	l.append(1)
+	l.travel(1)
+	l.want("requests with the acknowledgement", len(l.inFlight), 3)
+	l.inFlight = l.inFlight[:1] // The added requests stay in the leader's backlog.
+	l.travel(80)
+	l.append(1)
+	l.travel(2)
+	l.want("high watermark", l.leader.hw, l.leader.log.End)
+}
+
 func TestPipelineAssemblesASnapshotFromAnyOrder(t *testing.T) {
 	for _, loseAChunk := range []bool{false, true} {
 		l := newLongLink(t)
