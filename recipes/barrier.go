@@ -40,6 +40,9 @@ func barrierLabel(parties int) string { return fmt.Sprintf("one-of-%d-", parties
 
 // passBarrier takes a ticket and waits until the last party to arrive deletes it.
 func (s *session) passBarrier(ctx context.Context, dir string, parties int) error {
+	if err := s.awaitDiscarded(ctx, dir); err != nil {
+		return err
+	}
 	t, err := s.newTicket(ctx, dir, barrierLabel(parties), nil)
 	if err != nil {
 		return err

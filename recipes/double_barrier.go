@@ -22,13 +22,17 @@ const (
 // work, waits until all have finished theirs, and returns the error of work. A caller whose context or
 // session ends stops counting, and its error matches [ErrOutcomeUnknown].
 //
-// It shares a path with Curator's DistributedDoubleBarrier. As there, a barrier stays open if all its parties
-// die inside, so give each job a path of its own. Among Go programs, prefer two calls of [Client.Barrier].
+// It shares a path with Curator's DistributedDoubleBarrier. As there, a caller enters at once while another
+// party is inside, and a dead party is inside until its session expires. So give each job a path of its own.
+// Among Go programs, prefer two calls of [Client.Barrier].
 func (c *Client) DoubleBarrier(ctx context.Context, path string, parties int, work func() error) error {
 	var workErr error
 	err := c.run(ctx, operation{name: "double barrier", path: path}, func(s *session) error {
 		if err := checkParties(parties); err != nil {
 			return err
+		}
+		if err := s.closeIfAbandoned(ctx, path); err != nil {
+			return markUnknown(err)
 		}
 		t, err := s.newUnorderedTicket(ctx, path, partyPrefix)
 		if err != nil {
@@ -45,6 +49,22 @@ func (c *Client) DoubleBarrier(ctx context.Context, path string, parties int, wo
 		return markUnknown(s.awaitAllLeft(ctx, path))
 	})
 	return errors.Join(workErr, err)
+}
+
+// closeIfAbandoned closes a barrier whose parties have all died or given up inside.
+func (s *session) closeIfAbandoned(ctx context.Context, dir string) error {
+	if err := s.awaitDiscarded(ctx, dir); err != nil {
+		return err
+	}
+	if err := s.catchUp(ctx); err != nil {
+		return err
+	}
+	names, err := s.children(ctx, dir)
+	if err != nil || !slices.Equal(names, []string{readyName}) {
+		return err
+	}
+	_, err = s.request(ctx, zkclient.DeleteOp(dir+"/"+readyName, AnyVersion))
+	return ignore(err, zk.ErrNoNode)
 }
 
 func (s *session) awaitAllEntered(ctx context.Context, dir string, parties int) error {

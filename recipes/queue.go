@@ -34,8 +34,11 @@ func (c *Client) Put(ctx context.Context, path string, data []byte) error {
 }
 
 // Offer is [Client.Put] for a queue that is shared with a SimpleDistributedQueue of Curator at path/items.
-// Its consumers take only the items of Offer, whereas [Client.Take] takes all. They also ignore claims: if
-// one takes an item that is claimed, both process it, and [Item.Ack] returns [zk.ErrNoNode].
+// Its consumers take only the items of Offer, whereas [Client.Take] takes all. Take hides an item from them
+// until it is released. If its session ends first, only Take delivers that item again.
+//
+// To hide an item, a consumer needs the right to create items, and to administer those with a digest ACL.
+// Otherwise Curator can take the item too, and [Item.Ack] then returns [zk.ErrNoNode].
 func (c *Client) Offer(ctx context.Context, path string, data []byte) error {
 	return c.put(ctx, path, offerPrefix, data)
 }
@@ -102,6 +105,9 @@ func (c *Client) Take(ctx context.Context, path string) (*Item, error) {
 		if err == nil {
 			item, err = s.claim(ctx, path, name)
 		}
+		if isAny(err, zk.ErrNoNode, zk.ErrBadVersion) {
+			return errDeleted // Another client has just taken or changed the item, so start again.
+		}
 		return err
 	})
 	return item, err
@@ -139,13 +145,17 @@ func firstUnclaimed(ctx context.Context, w *watcher, queue string) (string, erro
 
 func (s *session) claim(ctx context.Context, queue, name string) (_ *Item, err error) {
 	item := &Item{path: queue + itemsDir + "/" + name}
-	if item.Data, err = s.data(ctx, item.path); errors.Is(err, zk.ErrNoNode) {
-		return nil, errDeleted
-	} else if err != nil {
+	znode, err := s.request(ctx, zkclient.GetOp(item.path, false))
+	if err != nil {
 		return nil, err
 	}
+	item.Data = znode.Data
 	t, err := s.newTicket(ctx, queue+claimsDir, name+"-", nil)
 	if err != nil {
+		return nil, err
+	}
+	if err := item.hideFromCurator(ctx, t, znode.Stat.Version); err != nil {
+		_ = t.remove(ctx) // It continues in the background if ctx has ended.
 		return nil, err
 	}
 	if item.Lease, err = newLease(ctx, t); err != nil {
@@ -173,6 +183,9 @@ func (i *Item) Ack(ctx context.Context) error {
 	err := s.do(ctx, func() error { return s.keepQueueIfWritten(path.Dir(i.path)) })
 	if ignore(err, zk.ErrNoAuth) == nil {
 		err = i.ticket.redeem(ctx, zkclient.DeleteOp(i.path, AnyVersion))
+	}
+	if err == nil {
+		i.ticket.undo.Store(nil)
 	}
 	if errors.Is(err, context.Canceled) {
 		err = cmp.Or(i.lost(), err)

@@ -33,6 +33,7 @@ type session struct {
 	attempts int // to connect, since the last that succeeded; only for the methods of zkclient.Supervisor
 
 	ephemerals sync.Map      // the usedDir of each of its ephemeral znodes, by path
+	tickets    sync.Map      // the parent of each *ticket that is not deleted yet
 	creating   atomic.Int32  // the calls in progress that may create removable parents
 	swept      chan struct{} // closed after the last sweep; nil unless the session was established
 

@@ -9,6 +9,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/go-zookeeper/zk"
 
@@ -26,8 +27,11 @@ type ticket struct {
 	flags   int32
 	path    string
 	discard context.CancelFunc // has the znode deleted in the background
-	deleted chan struct{}      // closed when that has finished
+	wanted  context.Context    // ends with discard
+	deleted chan struct{}      // closed when the deletion has finished
 	err     error              // why it failed
+
+	undo atomic.Pointer[zkclient.Op] // if set, is sent before the znode is deleted
 }
 
 // newTicket creates a ticket below dir.
@@ -47,12 +51,17 @@ func (s *session) issueTicket(
 	ctx context.Context, dir, name string, data []byte, flags int32,
 ) (*ticket, error) {
 	wanted, discard := context.WithCancel(s.ctx)
-	t := &ticket{session: s, flags: flags, discard: discard, deleted: make(chan struct{})}
+	t := &ticket{session: s, flags: flags, discard: discard, wanted: wanted, deleted: make(chan struct{})}
 	created, data := make(chan error, 1), bytes.Clone(data)
+	s.tickets.Store(t, dir)
 	go func() {
 		defer close(t.deleted)
+		defer s.tickets.Delete(t)
 		created <- t.create(ctx, dir+"/"+name, data)
 		<-wanted.Done()
+		if undo := t.undo.Load(); undo != nil {
+			_, _ = s.request(s.ctx, *undo) // It is refused if there is nothing to undo.
+		}
 		if t.path != "" {
 			t.err = s.retry(s.ctx, func() error { return s.deleteIfExists(t.path) })
 			s.forgetEphemeral(t.path, usedDir{path: dir, isLine: flags == jute.FlagEphemeralSequential})
@@ -114,6 +123,23 @@ func (t *ticket) remove(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+// awaitDiscarded waits until the session's discarded tickets below dir are deleted. A barrier would otherwise
+// count a caller twice that has given up and called again.
+func (s *session) awaitDiscarded(ctx context.Context, dir string) error {
+	for key, parent := range s.tickets.Range {
+		t := key.(*ticket)
+		if parent != dir || t.wanted.Err() == nil {
+			continue
+		}
+		select {
+		case <-t.deleted:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
 }
 
 // redeem applies op exactly once, in a transaction that also deletes the ticket.

@@ -194,8 +194,13 @@ func (p pair) queue() (finish func()) {
 		p.Fatalf("took %v: %v", item, err)
 	}
 	return func() {
+		p.curator("take", "second") // It skips the claimed item.
+		suite.Must(p, item.Release(p.ctx))
+		p.curator("take", "first")
+		p.curator("offer third", "ok")
+		item, err := p.ours.Take(p.ctx, "/queue")
+		suite.Must(p, err)
 		suite.Must(p, item.Ack(p.ctx))
-		p.curator("take", "second")
 	}
 }
 
