@@ -43,6 +43,27 @@ func ExampleCluster_ClientSettings() {
 	// salaries refused: true
 }
 
+// A broker in ZooKeeper mode logs in to its ensemble over TLS.
+func ExampleZooKeeperMode() {
+	ctx := context.Background()
+	zoo, err := embed.StartZooKeeper(ctx, embed.TLS(), embed.User("kafka", "secret"))
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer zoo.Close()
+	settings, err := zoo.ClientSettings("kafka")
+	if err != nil {
+		log.Fatal(err)
+	}
+	kafka, err := embed.StartKafka(ctx, embed.ZooKeeperMode(settings))
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer kafka.Close()
+	fmt.Println(kafka.CreateTopic(ctx, "orders", 1))
+	// Output: <nil>
+}
+
 // Fixed ports suit a program whose addresses are in a file. Two such tests cannot run at the same time.
 func ExamplePorts() {
 	kafka, err := embed.StartKafka(context.Background(), embed.Ports(28492))

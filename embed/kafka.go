@@ -39,9 +39,15 @@ func prepareKafka(c *Cluster, id int) (starter, error) {
 	if err != nil {
 		return nil, err
 	}
+	properties, err := c.writeZooKeeperLogin(id)
+	if err != nil {
+		return nil, err
+	}
 	return func(ctx context.Context) (server, error) {
 		logs := c.newLogs(id, cfg.LogLevel(), warnings)
-		n, err := node.Start(ctx, node.Options{Config: cfg, Logs: logs, Network: c.networkOf(id)})
+		n, err := node.Start(ctx, node.Options{
+			Config: cfg, Logs: logs, Network: c.networkOf(id), Properties: properties,
+		})
 		return kafkaServer{n, c}, err
 	}, nil
 }

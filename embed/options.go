@@ -27,6 +27,7 @@ type options struct {
 	faults   bool
 	tls      bool
 	users    []login
+	ensemble *ClientSettings
 	grants   []grant
 	acls     []acl.Binding // parsed from grants
 }
@@ -48,7 +49,7 @@ func Ports(ports ...int) Option {
 }
 
 // Set sets a key of server.properties or zoo.cfg on every node. The keys for ids, addresses and folders are
-// not allowed. Setting zookeeper.connect runs Kafka in ZooKeeper mode instead of KRaft.
+// not allowed. Setting zookeeper.connect runs Kafka in ZooKeeper mode instead of KRaft; see [ZooKeeperMode].
 func Set(key, value string) Option {
 	return func(o *options) { o.settings = append(o.settings, key+"="+value) }
 }
@@ -92,6 +93,9 @@ func newOptions(k kind, list []Option) (options, error) {
 	}
 	if len(o.grants) > 0 && !k.hasTopics {
 		return o, errors.New("the option Allow is for Kafka; a ZooKeeper client sets the ACL of each znode")
+	}
+	if o.ensemble != nil && (!k.hasTopics || len(o.ensemble.Addrs) == 0 || o.ensemble.Java != nil) {
+		return o, errors.New("the option ZooKeeperMode is for Kafka, and takes the ClientSettings of an ensemble")
 	}
 	if err := errors.Join(o.checkPorts(), o.checkUsers(), o.parseGrants()); err != nil {
 		return o, err

@@ -73,7 +73,9 @@ func TestSecuredKafka(t *testing.T) {
 				embed.Allow("app@shop", "topic:t", "Write"), embed.Allow("*", "topic:team-*", "describe"),
 			}
 			if mode == "ZooKeeper" {
-				opts = append(opts, embed.Set("zookeeper.connect", embed.ZooKeeper(t).Addr()))
+				zoo := embed.ZooKeeper(t, embed.TLS(), embed.User("kafka", awkwardPassword))
+				opts = append(opts, embed.Strict(), embed.ZooKeeperMode(settingsOf(t, zoo, "kafka")),
+					embed.Set("zookeeper.connect", zoo.Addr()+"/kafka"), embed.Set("zookeeper.set.acl", "true"))
 			}
 			c, ctx := embed.Kafka(t, opts...), deadline(t)
 			must(t, c.Kill())
@@ -187,6 +189,7 @@ func TestSecurityAndPorts_Errors(t *testing.T) {
 		"names no operation":            embed.Allow("a", "topic:t"),
 		`"Write" is neither All nor`:    embed.Allow("a", "group:g", "Write"),
 		"2 ports are given for 1 nodes": embed.Ports(1, 2),
+		"ClientSettings of an ensemble": embed.ZooKeeperMode(embed.ClientSettings{}),
 		"invalid port 0":                embed.Ports(0),
 	} {
 		_, err := embed.StartKafka(deadline(t), embed.User("a", "x"), option)

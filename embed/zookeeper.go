@@ -5,15 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/node/localcluster"
-	"github.com/kalda/kalda/internal/security/jaas"
 	"github.com/kalda/kalda/internal/zookeeper/admin"
 	"github.com/kalda/kalda/internal/zookeeper/ensemble"
 )
@@ -75,9 +72,7 @@ func (c *Cluster) writeZooKeeperUsers(id int) (map[string]string, error) {
 	if len(c.users) == 0 {
 		return nil, nil
 	}
-	file := filepath.Join(c.folder.Dir, fmt.Sprintf("zookeeper-%d.jaas", id))
-	text := "Server { org.apache.zookeeper.server.auth.DigestLoginModule required " + jaasUsers(c.users) + "; };"
-	return map[string]string{jaas.ConfigProperty: file}, os.WriteFile(file, []byte(text), 0o600)
+	return c.writeJAAS(id, "Server", jaasUsers(c.users))
 }
 
 var zooKeeperWrites = map[string][]jute.OpCode{
