@@ -256,6 +256,9 @@ func (c *Cluster) killNode(id int) error {
 		return nil
 	}
 	c.servers[id-1] = nil
+	if c.isCutOff(id) {
+		c.hosts[id-1].HangUp() // A broker would wait for ZooKeeper to confirm the end of its session.
+	}
 	return errors.Join(fatalError(s), s.Close())
 }
 

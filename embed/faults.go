@@ -18,7 +18,8 @@ func Faults() Option { return func(o *options) { o.faults = true } }
 // sent arrives after [Cluster.Heal]. A client can still open a connection, but gets no answer on it.
 //
 // Kafka moves a silent node's partitions after broker.session.timeout.ms, and ZooKeeper replaces a silent
-// leader after syncLimit ticks. Both take about ten seconds, unless [Set] shortens them.
+// leader after syncLimit ticks. Both take about ten seconds, unless [Set] shortens them. In ZooKeeper
+// mode a broker is given up after zookeeper.session.timeout.ms, 18 seconds by default.
 func (c *Cluster) CutOff(ids ...int) error { return c.setLinks(ids, faultnet.Link{Cut: true}) }
 
 // Delay adds d to everything that the given nodes, or all nodes, send or receive. A round trip to one of them

@@ -80,6 +80,16 @@ func TestCutOff(t *testing.T) {
 	expect(t, kafka, "ab")
 }
 
+// A broker that waited for ZooKeeper would outlast the test's deadline.
+func TestKill_CutOffBrokerInZooKeeperMode(t *testing.T) {
+	c := embed.Kafka(t, embed.Faults(), embed.ZooKeeperMode(settingsOf(t, embed.ZooKeeper(t), "")),
+		embed.Set("zookeeper.session.timeout.ms", "300000"))
+	ctx := deadline(t)
+	must(t, c.CutOff())
+	must(t, c.Kill())
+	must(t, ctx.Err())
+}
+
 func TestFaults_Errors(t *testing.T) {
 	c, ctx := embed.Kafka(t, embed.Faults()), deadline(t)
 	_, unknownRequest := c.DropReply("Unknown")

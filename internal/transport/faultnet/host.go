@@ -88,6 +88,18 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return h.network.start(c)
 }
 
+// HangUp closes the connections that the host has dialed, so that its server waits for no more replies. The
+// other ends learn of it when the link allows.
+func (h *Host) HangUp() {
+	h.network.mu.Lock()
+	defer h.network.mu.Unlock()
+	for _, c := range h.network.dialed {
+		if c.host == h {
+			_ = c.Close()
+		}
+	}
+}
+
 func (h *Host) owns(addr string) bool {
 	_, found := h.addrs.Load(addr)
 	return found

@@ -22,9 +22,9 @@ type Network struct {
 	cancel context.CancelFunc
 	relays sync.WaitGroup
 
-	mu      sync.Mutex
-	dialers map[route]*Host // of the open connections that hosts have dialed
-	drops   []drop
+	mu     sync.Mutex
+	dialed map[route]*conn // the open connections that hosts have dialed
+	drops  []drop
 }
 
 // route identifies a connection by the addresses of its dialing and its accepting end.
@@ -38,7 +38,7 @@ type drop struct {
 // New returns a network whose hosts listen and dial through base.
 func New(base transport.Network) *Network {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &Network{base: base, ctx: ctx, cancel: cancel, dialers: map[route]*Host{}}
+	return &Network{base: base, ctx: ctx, cancel: cancel, dialed: map[route]*conn{}}
 }
 
 // Close ends all connections, and discards their undelivered bytes.
@@ -80,7 +80,11 @@ func (n *Network) takeDrop(requestType int32) bool {
 func (n *Network) dialerOf(accepted net.Conn) *Host {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.dialers[route{accepted.RemoteAddr().String(), accepted.LocalAddr().String()}]
+	c := n.dialed[route{accepted.RemoteAddr().String(), accepted.LocalAddr().String()}]
+	if c == nil {
+		return nil
+	}
+	return c.host
 }
 
 // start relays the bytes of c until its server closes it, or the network closes.
@@ -93,13 +97,13 @@ func (n *Network) start(c *conn) (net.Conn, error) {
 	}
 	r := route{c.LocalAddr().String(), c.RemoteAddr().String()}
 	if c.dialed {
-		n.dialers[r] = c.host
+		n.dialed[r] = c
 	}
 	n.relays.Go(func() {
 		c.relay(n.ctx)
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		delete(n.dialers, r)
+		delete(n.dialed, r)
 	})
 	return c, nil
 }
