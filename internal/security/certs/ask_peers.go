@@ -51,6 +51,7 @@ func (p *Provider) checkWithPeers(next *material, use Use) error {
 	}
 	peers = peers[:min(len(peers), maxAskedPeers)]
 	p.keepKeys(next.alsoTrusting(old))
+	p.gate.release() // The peers may be asking this node at the same time.
 	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
 	defer cancel()
 	answers := make(chan error, len(peers))

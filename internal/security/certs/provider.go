@@ -38,9 +38,6 @@ type Options struct {
 	Log                      *slog.Logger // receives reloads; may be nil
 }
 
-// reloadInterval is the least time between two looks at the stores' files.
-const reloadInterval = time.Second
-
 // Provider supplies TLS configurations from stores that may change. A handshake checks the files first, so a
 // Provider needs no goroutine. Established connections keep what they negotiated.
 type Provider struct {
@@ -48,8 +45,8 @@ type Provider struct {
 	use       atomic.Pointer[func() Use]
 	reloadErr atomic.Pointer[error] // nil while the files are in use
 
-	mu      sync.Mutex // serializes loading
-	checked time.Time
+	gate reloadGate
+	mu   sync.Mutex // serializes loading
 }
 
 // material is one immutable load of the stores.
@@ -183,15 +180,15 @@ func unchanged(a, b os.FileInfo) bool {
 
 // refresh returns the current material, after reloading it if a file has changed.
 func (p *Provider) refresh() *material {
+	if !p.gate.enter() {
+		return p.current.Load()
+	}
+	defer p.gate.leave()
 	if !p.mu.TryLock() {
-		return p.current.Load() // a slow disk delays one handshake, not all
+		return p.current.Load() // Update is loading other stores.
 	}
 	defer p.mu.Unlock()
 	m := p.current.Load()
-	if time.Since(p.checked) < reloadInterval {
-		return m
-	}
-	p.checked = time.Now()
 	o := &m.options
 	if p.reloadErr.Load() == nil && slices.EqualFunc(m.files, statFiles(o), unchanged) {
 		return m
@@ -201,7 +198,6 @@ func (p *Provider) refresh() *material {
 		o.Log.Info("reloaded TLS stores", "keystore", o.KeyStore.Path, "truststore", o.TrustStore.Path)
 		return p.current.Load()
 	}
-	p.checked = time.Now() // Asking the peers may have taken the whole interval.
 	previous := p.reloadErr.Swap(&err)
 	if previous == nil || (*previous).Error() != err.Error() {
 		o.Log.Error("cannot reload TLS stores; keeping the previous certificates", "error", err)

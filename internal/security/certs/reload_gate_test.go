@@ -1,0 +1,34 @@
+package certs_test
+
+import (
+	"os"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/kalda/kalda/internal/security/certs"
+	"github.com/kalda/kalda/internal/security/certs/certtest"
+)
+
+func TestHandshakesWaitForAReloadUnlessItHangs(t *testing.T) {
+	for delay, want := range map[time.Duration]string{time.Millisecond: "new", time.Minute: "old"} {
+		synctest.Test(t, func(t *testing.T) {
+			ca := certtest.NewCA(t)
+			store := ca.Issue("old")
+			p := must(certs.New(certs.Options{KeyStore: store}))
+			p.SetUse(func() certs.Use {
+				time.Sleep(delay)
+				return certs.Use{}
+			})
+			check(os.Rename(ca.Issue("new").Path, store.Path))
+			var first sync.WaitGroup
+			first.Go(func() { p.Leaf() })
+			synctest.Wait()
+			if got := p.Leaf().Subject.CommonName; got != want {
+				t.Errorf("during a reload of %v, a handshake gets the %s certificate", delay, got)
+			}
+			first.Wait()
+		})
+	}
+}
