@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -96,6 +97,24 @@ func parseHost(text string) (string, error) {
 func (n Node) IsLoopback() bool {
 	ip, err := netip.ParseAddr(n.Host)
 	return n.Host == "localhost" || err == nil && ip.IsLoopback()
+}
+
+// Aliases returns the other hosts that the node's settings advertise, which its certificates must name too.
+// It leaves out what is no host, such as a reference to a config provider.
+func (n Node) Aliases(settings map[string]string) (forClients, forPeers []string) {
+	for listener := range strings.SplitSeq(settings["advertised.listeners"], ",") {
+		name, address, _ := strings.Cut(textfile.Trim(listener), "://")
+		hostEnd := max(strings.LastIndex(address, ":"), 0)
+		host, err := parseHost(address[:hostEnd])
+		aliases := &forClients
+		if strings.EqualFold(name, "INTERNAL") || strings.EqualFold(name, "CONTROLLER") {
+			aliases = &forPeers
+		}
+		if err == nil && host != n.Host && !slices.Contains(*aliases, host) {
+			*aliases = append(*aliases, host)
+		}
+	}
+	return forClients, forPeers
 }
 
 // Expand replaces HostPlaceholder.

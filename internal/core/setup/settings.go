@@ -123,7 +123,7 @@ func (c *Cluster) SettingsLike(n, model Node, edited map[string]string) (f File,
 		value, present := edited[key]
 		generated, isGenerated := original[key]
 		switch {
-		case isGenerated && value == generated:
+		case isGenerated && strings.TrimSpace(value) == generated:
 		case values[key] != generated: // The two nodes need different values.
 			review = append(review, key)
 		case !present:

@@ -2,11 +2,8 @@ package setup
 
 import "strconv"
 
-// ZooKeeperDataDir returns the folder that holds a server's myid and snapshots.
-func (c *Cluster) ZooKeeperDataDir(n Node) string { return n.Expand(c.DataDir) + "/zookeeper" }
-
 func (c *Cluster) zooKeeperSettings(n Node) File {
-	stores := n.Stores()
+	data, stores := n.Expand(c.DataDir), n.Stores()
 	members := Section{"The ensemble.", c.serverLines()}
 	members.add("tickTime", "2000")
 	members.add("initLimit", "10")
@@ -28,8 +25,8 @@ func (c *Cluster) zooKeeperSettings(n Node) File {
 	}
 	return File{
 		{"The server " + n.Host + ". Give dataLogDir its own disk if you can.", []Setting{
-			{"dataDir", c.ZooKeeperDataDir(n)},
-			{"dataLogDir", c.ZooKeeperDataDir(n) + "-log"},
+			{"dataDir", data + "/zookeeper"},
+			{"dataLogDir", data + "/zookeeper-log"},
 			{"autopurge.purgeInterval", "1"},
 			{"kalda.memory.limit", memoryLimit},
 		}},
@@ -68,7 +65,7 @@ func (c *Cluster) serverLines() (lines []Setting) {
 
 // ZooKeeperClient returns a client file for the PEM stores at these paths.
 func ZooKeeperClient(keyStore, trustStore string) File {
-	return File{{"For zkCli -client-configuration. Correct the two paths if you move the files.", []Setting{
+	return File{{"For zkCli, doctor and can-stop. Correct the two paths if you move the files.", []Setting{
 		{"zookeeper.client.secure", "true"},
 		{"zookeeper.clientCnxnSocket", "org.apache.zookeeper.ClientCnxnSocketNetty"},
 		{"zookeeper.ssl.keyStore.location", keyStore},

@@ -49,12 +49,15 @@ func New(name string, now time.Time) (*Authority, error) {
 	return &Authority{key, []*x509.Certificate{cert}}, nil
 }
 
-// From returns the authority that has this key. The certificates may be in any order.
+// From returns the authority that has this key. The certificates may be in any order. Where one has
+// been renewed with the same key, the one that lasts longest counts.
 func From(certs []*x509.Certificate, private crypto.PrivateKey) (*Authority, error) {
 	key, ok := private.(crypto.Signer)
 	if !ok {
 		return nil, errors.New("the key cannot sign")
 	}
+	certs = slices.Clone(certs)
+	slices.SortStableFunc(certs, func(x, y *x509.Certificate) int { return y.NotAfter.Compare(x.NotAfter) })
 	i := slices.IndexFunc(certs, func(c *x509.Certificate) bool {
 		public, ok := c.PublicKey.(interface{ Equal(crypto.PublicKey) bool })
 		return ok && public.Equal(key.Public())
@@ -69,11 +72,21 @@ func From(certs []*x509.Certificate, private crypto.PrivateKey) (*Authority, err
 	for i >= 0 {
 		last := certs[i]
 		a.chain = append(a.chain, last)
+		if a.HasRoot() {
+			break
+		}
 		i = slices.IndexFunc(certs, func(c *x509.Certificate) bool {
 			return !slices.ContainsFunc(a.chain, c.Equal) && last.CheckSignatureFrom(c) == nil
 		})
 	}
 	return a, nil
+}
+
+// HasRoot reports whether the authority's chain ends in a root.
+func (a *Authority) HasRoot() bool {
+	last := a.chain[len(a.chain)-1]
+	hasOtherSigner := len(last.AuthorityKeyId) > 0 && !bytes.Equal(last.AuthorityKeyId, last.SubjectKeyId)
+	return bytes.Equal(last.RawIssuer, last.RawSubject) && !hasOtherSigner
 }
 
 // Certificates returns the authority's chain in PEM.
@@ -89,8 +102,8 @@ func (a *Authority) Expiry() time.Time {
 }
 
 // Issue returns a new private key with its certificate chain. With a host, the certificate serves that host
-// as a server and as a client. Without one it is only a client's.
-func (a *Authority) Issue(name, host string, now, expiry time.Time) ([]byte, error) {
+// and its aliases, as a server and as a client. Without one it is only a client's.
+func (a *Authority) Issue(name, host string, now, expiry time.Time, aliases ...string) ([]byte, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err
@@ -101,10 +114,12 @@ func (a *Authority) Issue(name, host string, now, expiry time.Time) ([]byte, err
 	}
 	if host != "" {
 		template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
-		if ip := net.ParseIP(host); ip != nil {
-			template.IPAddresses = []net.IP{ip}
-		} else {
-			template.DNSNames = []string{host}
+		for _, address := range append([]string{host}, aliases...) {
+			if ip := net.ParseIP(address); ip != nil {
+				template.IPAddresses = append(template.IPAddresses, ip)
+			} else {
+				template.DNSNames = append(template.DNSNames, address)
+			}
 		}
 	}
 	template.ExtKeyUsage = append(template.ExtKeyUsage, x509.ExtKeyUsageClientAuth)

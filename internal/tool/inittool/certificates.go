@@ -44,9 +44,13 @@ func (c *change) makeAuthorities() (err error) {
 		return err
 	}
 	c.put(clients.file(c.Rotation.Newest, "crt"), string(c.clientsCA.Certificates()))
+	if !c.clientsCA.HasRoot() {
+		c.sayf("Warning: --ca-cert lacks the root of its chain, and so does %s. "+
+			"Give clients the root instead: those that use OpenSSL, such as librdkafka, need it.", c.path(trustFile))
+	}
 	// A rotation must not begin with an authority that cannot complete it.
 	for _, n := range c.Cluster.Nodes {
-		if _, err := c.clientsCA.Issue(c.serverName(n), n.Host, c.now, c.expiry); err != nil {
+		if _, _, err := c.issueNodeKeys(n); err != nil {
 			return err
 		}
 	}
@@ -94,6 +98,10 @@ func (c *change) readAuthority(certPath, keyPath string) (*authority.Authority, 
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", certPath, err)
 	}
+	if a.Expiry().Before(c.now) {
+		return nil, fmt.Errorf("%s expired on %s: use a valid authority, which --renew-authority gives to a cluster",
+			certPath, a.Expiry().Format(time.DateOnly))
+	}
 	if a.Expiry().Before(c.expiry) {
 		c.expiry = a.Expiry()
 		c.sayf("Warning: %s expires on %s. Replace it with --renew-authority before then.",
@@ -107,12 +115,23 @@ func (c *change) serverName(n setup.Node) string {
 	return fmt.Sprintf("server-%d-%s", n.ID, c.Cluster.ID)
 }
 
-func (c *change) putNodeKeys(n setup.Node) error {
-	server, err := c.clientsCA.Issue(c.serverName(n), n.Host, c.now, c.expiry)
-	if err != nil {
-		return err
+// issueNodeKeys returns key stores for the node's host, and for the hosts that its file advertises.
+func (c *change) issueNodeKeys(n setup.Node) (server, peer []byte, err error) {
+	settings, err := c.settings(c.configFile(n))
+	if err != nil && c.exists(c.configFile(n)) {
+		return nil, nil, err
 	}
-	peer, err := c.peersCA.Issue(c.Cluster.PeerName(), n.Host, c.now, c.expiry)
+	forClients, forPeers := n.Aliases(settings)
+	server, err = c.clientsCA.Issue(c.serverName(n), n.Host, c.now, c.expiry, forClients...)
+	if err != nil {
+		return nil, nil, err
+	}
+	peer, err = c.peersCA.Issue(c.Cluster.PeerName(), n.Host, c.now, c.expiry, forPeers...)
+	return server, peer, err
+}
+
+func (c *change) putNodeKeys(n setup.Node) error {
+	server, peer, err := c.issueNodeKeys(n)
 	if err != nil {
 		return err
 	}
@@ -205,6 +224,9 @@ func (c *change) renewAuthority() error {
 		}
 		c.reportCopyStores()
 		c.sayf("Give %s to every client and to Prometheus.", c.path(trustFile))
+		if !c.Cluster.ZooKeeper {
+			c.sayf("Give the new %s to the administrators.", c.path(adminFile))
+		}
 	case setup.StepSign:
 		if err := c.renew(); err != nil {
 			return err
@@ -214,8 +236,8 @@ func (c *change) renewAuthority() error {
 		c.sayf("%s now holds only the new authority.", c.path(trustFile))
 		return c.putTrust()
 	}
-	c.sayf("Only when all have their files, run: kalda init %s --renew-authority %s",
-		c.root, c.Rotation.NextStep())
+	c.sayf("Only when all have their files, run: %s",
+		c.signingCommand("--renew-authority "+c.Rotation.NextStep()))
 	return c.putTrust()
 }
 

@@ -48,6 +48,19 @@ func (f *folder) read(name string) (string, error) {
 	return string(data), nil
 }
 
+// settings returns the values that a properties file will have.
+func (f *folder) settings(name string) (map[string]string, error) {
+	text, err := f.read(name)
+	if err != nil {
+		return nil, err
+	}
+	values, err := textfile.Properties([]byte(text))
+	if err != nil {
+		return nil, textfile.InFile(f.path(name), err)
+	}
+	return values, nil
+}
+
 func (f *folder) put(name, text string) {
 	if i := f.indexOf(name); i >= 0 {
 		f.planned[i].text = text
@@ -117,7 +130,7 @@ func writeFile(path, text string) error {
 	if err == nil && strings.HasSuffix(path, ".crt") {
 		err = file.Chmod(0o644)
 	}
-	err = errors.Join(err, file.Sync(), file.Close())
+	err = errors.Join(err, keepOwner(file, path), file.Sync(), file.Close())
 	if err == nil {
 		err = os.Rename(file.Name(), path)
 	}

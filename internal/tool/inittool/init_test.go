@@ -237,3 +237,15 @@ func TestAFailedReplacementRemovesNothing(t *testing.T) {
 	check(t, os.RemoveAll("c/b"))
 	run(t, Run, "c --replace b", 1)
 }
+
+func TestAddFromAnEditedFile(t *testing.T) {
+	t.Chdir(t.TempDir())
+	run(t, Run, "c --zookeeper --nodes a,b,c", 0)
+	original := content(t, "c/a/zoo.cfg")
+	check(t, writeFile("c/a/zoo.cfg", strings.ReplaceAll(original, "\n", " \r\n")))
+	if got := run(t, Run, "c --add d", 0); strings.Contains(got, "Warning") {
+		t.Error(got)
+	}
+	check(t, writeFile("c/a/zoo.cfg", strings.Replace(original, "sslQuorum=true", "", 1)))
+	expectText(t, run(t, Run, "c --add e", 0), "lacks sslQuorum.")
+}

@@ -3,13 +3,13 @@ package inittool
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/core/setup"
-	"github.com/kalda/kalda/internal/format/textfile"
 	"github.com/kalda/kalda/internal/kafka/storage"
 	"github.com/kalda/kalda/internal/tool/storagetool"
 )
@@ -74,20 +74,31 @@ func (c *change) checkFile(path, text string) (err error) {
 // putNodeLike plans a node with the operator's edits to the file of model.
 func (c *change) putNodeLike(n, model setup.Node) error {
 	name := c.configFile(model)
-	text, err := c.read(name)
+	edited, err := c.settings(name)
 	if err != nil {
 		return fmt.Errorf("a new node takes its settings from an existing file: %w", err)
 	}
-	edited, err := textfile.Properties([]byte(text))
-	if err != nil {
-		return textfile.InFile(c.path(name), err)
-	}
 	settings, review := c.Cluster.SettingsLike(n, model, edited)
+	for _, override := range c.options.AllValues("override") {
+		key, _, _ := strings.Cut(override, "=")
+		review = slices.DeleteFunc(review, func(k string) bool { return k == strings.TrimSpace(key) })
+	}
 	c.sayf("%s has the settings of %s. Repeat any change that you made only on the machines.",
 		n.Host, c.path(name))
+	omitted := c.Cluster.Settings(n).Values()
+	for key := range settings.Values() {
+		delete(omitted, key)
+	}
+	if len(omitted) > 0 {
+		c.sayf("Warning: that file lacks %s. Check that you meant to remove them.",
+			strings.Join(slices.Sorted(maps.Keys(omitted)), ", "))
+	}
 	if len(review) > 0 {
 		c.sayf("Warning: you changed %s for %s. Set the right values in %s before you start it.",
 			strings.Join(review, ", "), model.Host, c.path(c.configFile(n)))
+	}
+	if slices.Contains(review, "advertised.listeners") {
+		c.sayf("If you add a host there, put it into the certificates with: %s", c.signingCommand("--renew"))
 	}
 	return c.putNode(n, settings)
 }
@@ -168,7 +179,12 @@ func (c *change) remove() error {
 		return err
 	}
 	c.obsolete = append(c.obsolete, n.Host+"/"+storagetool.FoundingFile)
-	c.sayf("Delete %s and its copies: its certificates stay valid until they expire.", c.path(n.Host))
+	if c.Cluster.ZooKeeper && n.Voter {
+		c.sayf("Keep %s running until the others have restarted: they still count on its vote.", n.Host)
+		c.sayf("If it is the leader, restart it first.")
+	}
+	c.sayf("Once it has stopped, delete %s and its copies: its certificates stay valid until they expire.",
+		c.path(n.Host))
 	if n == first {
 		c.sayf("New nodes now take their settings from %s.", c.path(c.configFile(c.Cluster.Nodes[0])))
 	}

@@ -1,6 +1,8 @@
 package inittool
 
 import (
+	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/setup"
@@ -15,32 +17,60 @@ func (c *change) reportStart(nodes []setup.Node) {
 		c.sayf("Warning: a single node keeps one copy of the data.")
 	}
 	for _, n := range nodes {
-		folder := c.path(n.Host)
-		if n.IsLoopback() {
-			c.sayf("Start node %d:", n.ID)
-		} else {
-			c.sayf("Copy the folder %s to its machine, and start node %d in it:", folder, n.ID)
-			folder = "."
-		}
-		file := folder + "/" + c.configName()
-		if c.Cluster.ZooKeeper {
-			c.sayf("  mkdir -p %s && cp %s/myid %[1]s", c.Cluster.ZooKeeperDataDir(n), folder)
-			c.sayf("  kalda zookeeper %s", file)
-		} else {
-			c.sayf("  kalda storage format -c %s", file)
-			c.sayf("  kalda server %s", file)
-		}
+		c.reportCommands(n)
 	}
+}
+
+func (c *change) reportCommands(n setup.Node) {
+	folder := c.path(n.Host)
+	source, _ := filepath.Abs(folder)
+	switch target := n.Expand(c.Cluster.ConfigDir); {
+	case n.IsLoopback() && (target == "" || target == source):
+		c.sayf("Start node %d:", n.ID)
+	case target != "":
+		c.sayf("Copy the content of %s into %s on its machine, and start node %d:", folder, target, n.ID)
+		folder = target
+	default:
+		c.sayf("Copy the folder %s to its machine, and start node %d in it:", folder, n.ID)
+		folder = "."
+	}
+	file := shellWord(folder + "/" + c.configName())
+	if c.Cluster.ZooKeeper {
+		settings, _ := c.settings(c.configFile(n)) // issueNodeKeys fails for a file that cannot be read.
+		data := strings.TrimSpace(settings["dataDir"])
+		c.sayf("  mkdir -p %s && cp %s %[1]s", shellWord(data), shellWord(folder+"/myid"))
+		c.sayf("  kalda zookeeper %s", file)
+	} else {
+		c.sayf("  kalda storage format -c %s", file)
+		c.sayf("  kalda server %s", file)
+	}
+}
+
+// shellWord quotes a path if a shell would split or expand it.
+func shellWord(path string) string {
+	if !strings.ContainsAny(path, " \t\n\"'`$&|;<>()[]{}*?!#") {
+		return path
+	}
+	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
+}
+
+// signingCommand returns a later command for this folder, with the authority's key if this one was given it.
+func (c *change) signingCommand(action string) string {
+	command := "kalda init " + shellWord(c.root) + " " + action
+	if c.options.Has("ca-key") {
+		command += " --ca-key " + shellWord(c.options.ValueOr("ca-key", ""))
+	}
+	return command
 }
 
 // reportUse says how to use a new cluster.
 func (c *change) reportUse() {
-	address, admin := c.Cluster.ClientAddresses()[0], c.path(adminFile)
+	address, admin := c.Cluster.ClientAddresses()[0], shellWord(c.path(adminFile))
 	c.sayf("Then check it:")
 	if c.Cluster.ZooKeeper {
-		c.sayf("  kalda zkCli -server %s -client-configuration %s ls /", address, admin)
+		c.sayf("  kalda zkCli -server %s -client-configuration %s ls /", shellWord(address), admin)
 	} else {
-		c.sayf("  kalda doctor --bootstrap-server %s --command-config %s", address, admin)
+		c.sayf("  kalda doctor --bootstrap-server %s --command-config %s", shellWord(address), admin)
 	}
 	c.sayf("The web console is at https://%s. Log in as %s does.", c.Cluster.HTTPAddresses()[0], admin)
 	c.reportExpiry()
@@ -48,8 +78,8 @@ func (c *change) reportUse() {
 }
 
 func (c *change) reportExpiry() {
-	c.sayf("The certificates expire on %s. Before then, run: kalda init %s --renew",
-		c.expiry.Format(time.DateOnly), c.root)
+	c.sayf("The certificates expire on %s. Before then, run: %s",
+		c.expiry.Format(time.DateOnly), c.signingCommand("--renew"))
 }
 
 func (c *change) reportCopyStores() {
