@@ -4,7 +4,7 @@
 //
 // Each page gets its own network and PID namespaces, in which only loopback exists. A machine such as kafka1
 // is a shell with its own loopback address, working folder, /tmp and /var. The guides run on the cluster of
-// kalda init, except those about ZooKeeper, migration and files that are written by hand.
+// kalda init, except those about ZooKeeper mode, migration and files that are written by hand.
 //
 // A script in testdata, named after the page, plays the reader. It takes the page's blocks in order, does what
 // the prose between them asks for, and checks the outcome. Each line is one step:

@@ -17,7 +17,9 @@ import (
 	"github.com/kalda/kalda/test/suite"
 )
 
-var shortPages = []string{"tutorial", "init", "daily-tasks", "secure", "zookeeper", "containers", "mirror"}
+var shortPages = []string{
+	"tutorial", "init", "daily-tasks", "secure", "zookeeper", "zookeeper-by-hand", "containers", "mirror",
+}
 
 func TestPages(t *testing.T) {
 	readPages(t, today, shortPages)
