@@ -21,6 +21,7 @@ type reloadGate struct {
 	ended    time.Time       // when the last look ended
 	released <-chan struct{} // nil unless a look is in progress
 	cancel   func()          // closes released
+	done     chan struct{}   // closed when the latest look has ended
 }
 
 // enter reports whether the caller must look at the files, and then call leave.
@@ -31,6 +32,7 @@ func (g *reloadGate) enter() bool {
 	if isDue {
 		ctx, cancel := context.WithTimeout(context.Background(), maxReloadWait)
 		g.released, g.cancel = ctx.Done(), cancel
+		g.done = make(chan struct{})
 	}
 	g.mu.Unlock()
 	if released != nil {
@@ -52,5 +54,17 @@ func (g *reloadGate) leave() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.cancel()
+	close(g.done)
 	g.released, g.ended = nil, time.Now()
+}
+
+// awaitEnd waits for a look in progress, including the peers' answers, unless it hangs. Call enter first.
+func (g *reloadGate) awaitEnd() {
+	g.mu.Lock()
+	done := g.done
+	g.mu.Unlock()
+	select {
+	case <-done:
+	case <-time.After(askTimeout):
+	}
 }

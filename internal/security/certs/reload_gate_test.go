@@ -32,3 +32,26 @@ func TestHandshakesWaitForAReloadUnlessItHangs(t *testing.T) {
 		})
 	}
 }
+
+func TestReloadErrorWaitsForAReloadInProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ca := certtest.NewCA(t)
+		store := ca.Issue("old")
+		p := must(certs.New(certs.Options{KeyStore: store}))
+		check(os.Remove(store.Path))
+		if p.ReloadError() == nil {
+			t.Fatal("a missing store is not reported")
+		}
+		p.SetUse(sync.OnceValue(func() certs.Use {
+			time.Sleep(time.Second) // Handshakes do not wait this long.
+			return certs.Use{}
+		}))
+		check(os.Rename(ca.Issue("new").Path, store.Path))
+		time.Sleep(time.Second)
+		var handshake sync.WaitGroup
+		handshake.Go(func() { p.Leaf() })
+		synctest.Wait()
+		expect(t, p.ReloadError(), "<nil>")
+		handshake.Wait()
+	})
+}

@@ -69,6 +69,7 @@ func (p *Provider) keepKeys(refused *material) {
 // ReloadError returns why the stores' files are not in use, or nil. A restart would have to use them.
 func (p *Provider) ReloadError() error {
 	p.refresh()
+	p.gate.awaitEnd()
 	if err := p.reloadErr.Load(); err != nil {
 		return *err
 	}
