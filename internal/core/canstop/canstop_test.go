@@ -168,3 +168,14 @@ func TestQuorum_MustSurviveUnderEachListOfMembers(t *testing.T) {
 	want(t, DecideForAll(views, 2), false, "voter 4 is down")
 	want(t, DecideForAll(views[:1], 2), true, "")
 }
+
+func TestQuorum_TwoVotersDoNotBlockAChangeOfMembers(t *testing.T) {
+	views := []*Quorum{quorumOf(2, 2), quorumOf(3, 3)}
+	want(t, DecideForAll(views, 1), true, "no quorum while this voter is stopped")
+	views[1].Current[3] = false
+	want(t, DecideForAll(views, 1), false, "voter 3 is down")
+	// The new servers are a quorum by themselves, and may never have had the data.
+	want(t, DecideForAll([]*Quorum{quorumOf(1, 1), quorumOf(3, 3)}, 1), false, "disagree")
+	want(t, DecideForAll([]*Quorum{quorumOf(2, 2), quorumOf(5, 5)}, 1), false, "disagree")
+	want(t, DecideForAll([]*Quorum{quorumOf(3, 3), quorumOf(7, 7)}, 1), false, "disagree")
+}

@@ -34,13 +34,27 @@ func DecideForAll(views []*Quorum, node int64) Verdict {
 	if !slices.ContainsFunc(views, func(q *Quorum) bool { return !q.Decide(node).Final }) {
 		return noSuchNode(node)
 	}
+	verdict := Verdict{Node: node}
 	for _, q := range views {
-		if v := q.without(node); !v.CanStop() || len(v.Notes) > 0 {
-			disagreement := []Reason{{Text: "the servers disagree about the voters"}}
-			return Verdict{Node: node, Obstacles: slices.Concat(disagreement, v.Obstacles, v.Notes)}
+		v := q.without(node)
+		if slices.ContainsFunc(views, q.hasQuorumOutside) {
+			v.Obstacles = append(v.Obstacles, Reason{Text: "the voters that only one list has are a quorum by themselves"})
+		}
+		if !v.CanStop() {
+			v.Obstacles = slices.Insert(v.Obstacles, 0, Reason{Text: "the servers disagree about the voters"})
+			return v
+		}
+		if len(v.Notes) > 0 {
+			verdict.Notes = v.Notes
 		}
 	}
-	return Verdict{Node: node}
+	return verdict
+}
+
+// hasQuorumOutside reports whether q can work without any voter of other. Its servers may then answer
+// although they have never had the data.
+func (q *Quorum) hasQuorumOutside(other *Quorum) bool {
+	return q.Membership.IsQuorum(func(id int64) bool { return !other.Membership.IsVoter(id) })
 }
 
 func noSuchNode(node int64) Verdict {
