@@ -64,6 +64,11 @@ func (d *drill) must(errs ...error) {
 
 func (d *drill) mountDisk(path string) string {
 	d.must(os.MkdirAll(path, 0o755), syscall.Mount("tmpfs", path, "tmpfs", 0, fmt.Sprintf("size=%dm", diskMiB)))
+	d.unmountAtEnd(path)
+	return path
+}
+
+func (d *drill) unmountAtEnd(path string) {
 	d.T.Cleanup(func() {
 		for _, p := range d.Processes() { // A server would take the loss of its disk for a fault.
 			if p.Running() {
@@ -72,7 +77,6 @@ func (d *drill) mountDisk(path string) string {
 		}
 		d.must(syscall.Unmount(path, syscall.MNT_DETACH))
 	})
-	return path
 }
 
 func (d *drill) awaitReady(k *launch.Kafka, a access) {

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kalda/kalda/internal/core/health"
+	"github.com/kalda/kalda/test/hosts"
 	"github.com/kalda/kalda/test/launch"
 )
 
@@ -47,9 +48,9 @@ func lowDiskSpace(d *drill) {
 }
 
 // slowDown delays a server's system calls, and follows the runbook with strace as the program to stop.
-func (d *drill) slowDown(server *launch.Process, calls, delay, pattern string, options ...string) {
+func (d *drill) slowDown(server *launch.Process, calls, delay, pattern string) {
 	var culprit *launch.Process
-	d.inject(func() { culprit = d.tamper(server, calls, "delay_enter="+delay, options...) }, health.DiskSlow, pattern)
+	d.inject(func() { culprit = d.tamper(server, calls, "delay_enter="+delay) }, health.DiskSlow, pattern)
 	d.runBlock("kill", fmt.Sprint("OTHER_PID=", culprit.Pid()))
 }
 
@@ -66,12 +67,23 @@ func (d *drill) firstSegment(k *launch.Kafka) string {
 	return files[0]
 }
 
+// stalledDisk freezes a file system. strace would stop the broker at each of its system calls, which on a busy
+// machine makes it unresponsive before the stall is known.
 func stalledDisk(d *drill) {
-	victim := d.startCluster(3)[1]
+	nodes := d.initFolder("cluster", 3, "")
+	d.access = d.logIn(nodes[0])
+	victim := nodes[1]
+	d.must(hosts.CreateDisk(victim.Process, diskMiB<<20))
+	victim.Data = filepath.Join(victim.Dir, "data")
+	d.unmountAtEnd(victim.Data)
+	d.must(victim.AppendConfig("log.dirs=" + victim.Data))
+	d.start(nodes...)
 	d.createTopic("2:1:3")
 	d.produceMiB(1)
 	d.keepProducing()
-	d.slowDown(victim.Process, "pwrite64", "600s", "broker 2 is stalled", "-P", d.firstSegment(victim))
+	defer func() { d.must(hosts.ControlDisk(victim.Process, hosts.Thaw)) }()
+	d.inject(func() { d.must(hosts.ControlDisk(victim.Process, hosts.Freeze)) },
+		health.DiskSlow, "broker 2 is stalled")
 }
 
 func failedDisk(d *drill) {

@@ -177,7 +177,7 @@ var suites = []spec{
 	tests("kafka-39-on-zk", "test/zookeeper", "KafkaOnStandalone", java, "Apache Kafka 3.9 on one server of Kalda's, while each of them is killed"),
 
 	tests("console", "test/console", ".*", "chromium chromedriver prometheus promtool", "the web console in a browser, the alert rules and the dashboard"),
-	tests("drills", "test/drills", "Drills", "root unshare ip mount prlimit ps strace", "the doctor, the console and the metric name each single fault, and its runbook clears it"),
+	tests("drills", "test/drills", "Drills", "root unshare ip mount mkfs.ext4 prlimit ps strace", "the doctor, the console and the metric name each single fault, and its runbook clears it"),
 	tests("memory-limit", "test/memory", "MemoryLimit", "", "a node stays within its memory limit under overload").alone(),
 	tests("memory-cgroup", "test/memory", "Container_.*", "root", "Kafka and ZooKeeper survive their heaviest work in a control group of 128 MiB").
 		ifShort("Container_Workload"),
