@@ -258,7 +258,11 @@ func (n *Node) Reconfigure(ctx context.Context, scope config.Scope) error {
 	defer n.mu.Unlock()
 	all := n.listenersFor(scope)
 	defer n.replaceListeners(all)
-	n.unapplied = n.forChanged(ctx, all, scope, n.apply)
+	apply := n.apply
+	if n.reloadErr != nil { // scope also holds the secrets that ReloadFiles has refused, and will try again.
+		apply = n.applyIfPeersAccept
+	}
+	n.unapplied = n.forChanged(ctx, all, scope, apply)
 	return n.unapplied
 }
 

@@ -42,15 +42,23 @@ func (n *Node) ReloadFiles(ctx context.Context, dynamic func() config.Dynamic) e
 
 // applyFiles loads what depends on the changed files. The caller holds mu.
 func (n *Node) applyFiles(ctx context.Context, dynamic config.Dynamic) error {
-	apply := func(l *listener, next *listenerState) error {
-		if err := l.checkSuccessor(next); err != nil {
-			return err
-		}
-		return n.apply(l, next)
-	}
-	errs := []error{n.forChanged(ctx, n.current(), n.cfg.Server.WithResolvedSecrets(dynamic), apply)}
+	scope := n.cfg.Server.WithResolvedSecrets(dynamic)
+	errs := []error{n.forChanged(ctx, n.current(), scope, n.applyIfPeersAccept)}
 	for _, reload := range n.consoleReloads {
 		errs = append(errs, reload(ctx, n.cfg.Server.WithResolvedSecrets(config.Dynamic{})))
 	}
 	return errors.Join(errs...)
+}
+
+// applyIfPeersAccept keeps a listener's settings if its peers would refuse the new certificate.
+func (n *Node) applyIfPeersAccept(l *listener, next *listenerState) error {
+	if err := l.checkSuccessor(next); err != nil {
+		return err
+	}
+	if old := l.state.Load(); old != nil && old.tls != nil && next.tls != nil {
+		if err := old.tls.CheckWithPeers(next.tls); err != nil {
+			return err
+		}
+	}
+	return n.apply(l, next)
 }

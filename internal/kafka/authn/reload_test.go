@@ -13,6 +13,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/security/certs/certtest"
+	"github.com/kalda/kalda/internal/transport/memnet"
 )
 
 const directoryProvider = "config.providers=dir\n" +
@@ -124,5 +125,32 @@ func TestAFailedReloadIsRepeated(t *testing.T) {
 		if f.node.CheckPassword("a", "revoked") == nil {
 			t.Error("the old password still works")
 		}
+	})
+}
+
+func TestANewIssuerFromAConfigProviderWaitsForThePeers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, dir, network := newFixture(t), t.TempDir(), memnet.New()
+		mount(dir, tlsSecret(t, "localhost"))
+		must(0, f.load("SSL", directoryProvider, "ssl.keystore.type=PEM\nssl.truststore.type=PEM",
+			"inter.broker.listener.name=X\nssl.client.auth=required", "advertised.listeners=X://localhost:2",
+			fmt.Sprintf("ssl.keystore.key=${dir:%[1]s:tls.key}\nssl.keystore.certificate.chain=${dir:%[1]s:tls.crt}", dir),
+			fmt.Sprintf("ssl.truststore.certificates=${dir:%s:ca.crt}", dir)))
+		peers := []string{"down:2"}
+		f.node.cfg.Network = network.Host("localhost")
+		f.node.cfg.HasPeers = func() bool { return true }
+		f.node.cfg.PeerAddrs = func(string) []string { return peers }
+		old := f.node.Certificate("X")
+
+		mount(dir, tlsSecret(t, "localhost"))
+		f.contains(f.reloadFiles(), "no peer has confirmed")
+		scope := f.node.cfg.Server.WithResolvedSecrets(config.Dynamic{})
+		f.contains(f.node.Reconfigure(t.Context(), scope), "no peer has confirmed")
+		f.contains(f.node.Certificate("X").Equal(old), "true")
+
+		peers = nil
+		time.Sleep(reloadRetryInterval)
+		f.contains(f.reloadFiles(), "<nil>")
+		f.contains(f.node.Certificate("X").Equal(old), "false")
 	})
 }

@@ -38,6 +38,13 @@ func (m *material) needsPeers(next *material, use Use) bool {
 	return !sameName || !bytes.Equal(old.AuthorityKeyId, renewed.AuthorityKeyId)
 }
 
+// CheckWithPeers asks the peers about next, which is to replace p, as a reload of p's own files would.
+func (p *Provider) CheckWithPeers(next *Provider) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.checkWithPeers(next.current.Load(), next.currentUse())
+}
+
 // checkWithPeers fails unless a peer accepts the certificate of next, and none refuses it. The caller holds
 // mu.
 func (p *Provider) checkWithPeers(next *material, use Use) error {
