@@ -282,6 +282,7 @@ func (n *Node) buildBroker() error {
 	c.AnswerHealth, c.PostponeFetching = n.answerAsBroker, n.postponesFetching
 	if n.cfg.Duration(setting.KaldaReachabilityTimeoutMs) != 0 {
 		c.AskToCallBack = n.askBrokersToCallBack
+		c.IsUnreachedSinceStart = n.reachable.IsUnreached
 	}
 	if n.broker, err = broker.New(c); err != nil {
 		return err

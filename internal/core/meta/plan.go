@@ -53,7 +53,7 @@ type Planner struct {
 	Client Permissions
 	// TokenIndex is needed to create, renew or expire a delegation token.
 	TokenIndex *TokenIndex
-	// Unreachable lists the brokers that win no preferred election, because nobody could follow them.
+	// Unreachable lists the brokers that their peers fail to call. They are the last choice for a leadership.
 	Unreachable []NodeID
 
 	lastConfigs topicConfigs // This is a cache, because a failover needs them for every partition.

@@ -209,15 +209,14 @@ func (c *changeBuilder) planLeader(r *record.PartitionChange) {
 }
 
 func (c *changeBuilder) elect() (leader NodeID, unclean bool) {
-	if c.election == electPreferred && len(c.replicas) > 0 && c.isCleanCandidate(c.replicas[0]) &&
-		!slices.Contains(c.p.Unreachable, c.replicas[0]) {
+	if c.election == electPreferred && len(c.replicas) > 0 && c.isCleanCandidate(c.replicas[0]) {
 		return c.replicas[0], false
 	}
 	if c.old.Leader != NoNode && c.isCleanCandidate(c.old.Leader) {
 		return c.old.Leader, false
 	}
-	if i := slices.IndexFunc(c.replicas, c.isCleanCandidate); i >= 0 {
-		return c.replicas[i], false
+	if clean := c.p.chooseLeader(c.replicas, c.isCleanCandidate); clean != NoNode {
+		return clean, false
 	}
 	if c.leaderIsShuttingDown() && slices.Contains(c.isr, c.old.Leader) {
 		return c.old.Leader, false

@@ -1,5 +1,7 @@
 package meta
 
+import "slices"
+
 // PreferredLeader returns the partition's first replica.
 func (p *Partition) PreferredLeader() NodeID {
 	if len(p.Replicas) == 0 {
@@ -13,6 +15,9 @@ func (p *Planner) ElectPreferredLeaders(limit int) [][]byte {
 	return p.planElections(limit, func(t *Topic, index int32) *changeBuilder {
 		part := t.Partitions[index]
 		if part.Leader == NoNode || part.Leader == part.PreferredLeader() || !p.isActive(part.PreferredLeader()) {
+			return nil
+		}
+		if slices.Contains(p.Unreachable, part.PreferredLeader()) {
 			return nil
 		}
 		c := p.newChange(t, index)

@@ -64,3 +64,19 @@ func (p *Planner) handOver(broker NodeID, t *Topic, in *ISRChange) ([][]byte, ke
 	o.add(r)
 	return o.recs, kerr.NewLeaderElected
 }
+
+// chooseLeader returns the first replica that may lead, or NoNode. It takes an unreachable one only if there
+// is no other, because that leader may be unable to hand over.
+func (p *Planner) chooseLeader(replicas []NodeID, mayLead func(NodeID) bool) NodeID {
+	lastResort := NoNode
+	for _, id := range replicas {
+		switch {
+		case !mayLead(id):
+		case !slices.Contains(p.Unreachable, id):
+			return id
+		case lastResort == NoNode:
+			lastResort = id
+		}
+	}
+	return lastResort
+}

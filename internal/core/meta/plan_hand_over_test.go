@@ -55,6 +55,16 @@ func TestHandOver_ElectsOnlyAnInSyncSuccessorAndOnlyOnce(t *testing.T) {
 	}
 }
 
+func TestHandOver_AnUnreachableBrokerIsTheLastChoice(t *testing.T) {
+	p := plannerBeforeHandOver()
+	p.Unreachable = []NodeID{1, 2}
+	for want, replicas := range map[NodeID][]NodeID{3: {1, 2, 3}, 2: {9, 2, 1}, NoNode: {9}} {
+		if got := p.chooseLeader(replicas, p.isActive); got != want {
+			t.Errorf("%v: broker %d leads, want %d", replicas, got, want)
+		}
+	}
+}
+
 func FuzzDecodeIDs(f *testing.F) {
 	f.Add([]byte{0, 0, 0, 1, 255, 255, 255, 255})
 	f.Add([]byte{1})

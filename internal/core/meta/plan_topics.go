@@ -136,17 +136,14 @@ func (p *Planner) newTopicID() UUID {
 	}
 }
 
-// newPartition returns a partition whose ISR is its active replicas, and whose leader is the first of those.
+// newPartition returns a partition whose ISR is its active replicas, and whose leader is one of those.
 func (p *Planner) newPartition(replicas []NodeID) *Partition {
-	part := &Partition{Replicas: replicas, Leader: NoNode}
+	part := &Partition{Replicas: replicas, Leader: p.chooseLeader(replicas, p.isActive)}
 	for _, n := range replicas {
 		part.Dirs = append(part.Dirs, p.defaultDir(n))
 		if p.isActive(n) {
 			part.ISR = append(part.ISR, n)
 		}
-	}
-	if len(part.ISR) > 0 {
-		part.Leader = part.ISR[0]
 	}
 	return part
 }

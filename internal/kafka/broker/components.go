@@ -71,8 +71,9 @@ func (b *Broker) openHost() (err error) {
 	}
 	b.state.Host, err = hosting.Open(hosting.Config{
 		Env: b.state.Env, Dirs: dirs, Incarnation: c.Incarnation, OnLead: b.onLead, OnResign: b.onResign,
-		ZooKeeper: c.ZooKeeper != nil, AskToCallBack: c.AskToCallBack,
-		Fetchers: fetchers, ScrubRate: c.Node.Int64(setting.KaldaLogScrubBytesPerSecond), Missing: c.Missing,
+		AskToCallBack: c.AskToCallBack, IsUnreachedSinceStart: c.IsUnreachedSinceStart,
+		ZooKeeper: c.ZooKeeper != nil,
+		Fetchers:  fetchers, ScrubRate: c.Node.Int64(setting.KaldaLogScrubBytesPerSecond), Missing: c.Missing,
 	})
 	return err
 }

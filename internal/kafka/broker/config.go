@@ -64,6 +64,8 @@ type Config struct {
 	AnswerHealth func(user authorizer.Session, request, response *kmsg.Tags)
 	// AskToCallBack is hosting.Config.AskToCallBack.
 	AskToCallBack func(context.Context) reach.Round
+	// IsUnreachedSinceStart is hosting.Config.IsUnreachedSinceStart.
+	IsUnreachedSinceStart func() bool
 	// PostponeFetching is fetcher.Config.Postpone.
 	PostponeFetching func(*partition.Partition) bool
 	// LogFiles bounds the files that logs keep open; nil means no bound.

@@ -23,9 +23,7 @@ func (c *Controller) runElections(now time.Time, w quorum.Writer) time.Time {
 		return l.nextOfflineCheck
 	}
 	if !now.Before(l.nextRebalance) {
-		p := c.Planner(w)
-		p.Unreachable = l.unreachableBrokers(now)
-		recs := p.ElectPreferredLeaders(maxElectionsPerRound)
+		recs := c.Planner(w).ElectPreferredLeaders(maxElectionsPerRound)
 		l.nextRebalance = now.Add(c.appendElections(w, recs, c.cfg.RebalanceInterval))
 	}
 	if l.nextRebalance.Before(l.nextOfflineCheck) {

@@ -107,7 +107,7 @@ func hasZeroTimeout(req kmsg.Request) bool {
 func (c *Controller) Planner(w quorum.Writer) *meta.Planner {
 	return &meta.Planner{
 		Image: c.active.pending, Rules: &c.cfg.Rules, NextOffset: w.EndOffset(), Rand: c.cfg.Rand,
-		TokenIndex: &c.delegationTokens,
+		TokenIndex: &c.delegationTokens, Unreachable: c.active.unreachableBrokers(w.Now()),
 	}
 }
 

@@ -42,6 +42,9 @@ type Config struct {
 	ZooKeeper bool
 	// AskToCallBack asks each live broker to call this one. If it is nil, no leader hands over.
 	AskToCallBack func(context.Context) reach.Round
+	// IsUnreachedSinceStart reports whether the check at the start waits for a peer that has failed to call this
+	// broker. It must be set if AskToCallBack is.
+	IsUnreachedSinceStart func() bool
 	// OnLead is called when a partition enters a leader epoch that this broker leads.
 	OnLead func(partition.Leadership)
 	// OnResign is called when this broker stops leading a partition, with the epoch that it led.

@@ -40,8 +40,8 @@ func (c *witnessCache) find() (_ []meta.NodeID, known bool) {
 	return nil, false
 }
 
-// watchReachability asks the other brokers to call this one back when its replication traffic has stopped,
-// and then until they succeed or the Host closes.
+// watchReachability asks the other brokers to call this one back when its replication traffic has stopped or
+// they have not reached it since its start, and then until they succeed or the Host closes.
 //
 // A broker whose own fetches get no answers asks too. If the links between all brokers are broken, all have
 // then reported that before a leader looks for a successor, and no leadership moves.
@@ -66,7 +66,8 @@ func (h *Host) watchReachability() {
 			if !h.fetchers.NoLeaderAnswers() {
 				unansweredTicks = 0
 			}
-			if unansweredTicks < 2 && !round.IsUnreachable() {
+			mayBeUnreachable := unansweredTicks >= 2 || round.IsUnreachable() || h.cfg.IsUnreachedSinceStart()
+			if !mayBeUnreachable {
 				continue
 			}
 		}

@@ -63,6 +63,12 @@ func (c *Check) AvoidsLeading() bool {
 	return v == nil || v.avoidsLeading
 }
 
+// IsUnreached reports whether the check waits for a peer that has tried to call this server, and failed.
+func (c *Check) IsUnreached() bool {
+	v := c.latest.Load()
+	return v != nil && v.wait != nil && v.wait.Outcome == reach.Unreached
+}
+
 // Run asks the peers until the check passes or ctx ends.
 func (c *Check) Run(ctx context.Context) {
 	survey, began := reach.NewSurvey(c.Timeout), time.Now()

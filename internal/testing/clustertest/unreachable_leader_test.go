@@ -157,3 +157,37 @@ func TestUnreachableLeader_HandsOverInZooKeeperMode(t *testing.T) {
 		})
 	}
 }
+
+func TestUnreachableLeader_IsNotElectedAfterItsRestart(t *testing.T) {
+	withLeaderOnBroker2(t, func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn("pair", []int32{3, 2}) // Broker 2 fetches this one at once, so its own traffic works.
+		c.Node(2).Stop()
+		closePort(c, c.Node(2))
+		c.Node(2).Start()
+		if p := writeAndWait(t, c.Node(3), "b"); p.LeaderEpoch != 1 || len(p.ISR) != 3 {
+			t.Fatalf("%+v, want broker 2 to follow", p)
+		}
+		c.Net.Heal()
+		if p := writeAndWait(t, c.Node(3), "c"); p.Leader != 2 {
+			t.Fatalf("%+v, want the preferred leader", p)
+		}
+	})
+}
+
+func TestUnreachableLeader_IsTheLastChoiceForNewLeaderships(t *testing.T) {
+	withLeaderOnBroker2(t, func(t *testing.T, c *Cluster) {
+		closePort(c, c.Node(2))
+		writeAndWait(t, c.Node(2), "b")
+		c.CreateTopicOn("new", []int32{2, 4, 3})
+		c.Node(3).Stop()
+		for _, topic := range []string{"t", "new"} {
+			if p := c.Node(1).Server().Image().Topic(topic).Partition(0); p.Leader != 4 {
+				t.Errorf("%s: %+v, want broker 4 to lead", topic, p)
+			}
+		}
+		c.Node(4).Stop()
+		if p := c.Node(1).Server().Image().Topic("t").Partition(0); p.Leader != 2 {
+			t.Errorf("%+v, want the last replica to lead", p)
+		}
+	})
+}
