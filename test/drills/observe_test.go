@@ -90,6 +90,7 @@ func (d *drill) await(v view, want ...health.Name) (text string, others []health
 		for _, name := range names {
 			if !slices.Contains(want, name) && !slices.Contains(others, name) {
 				others = append(others, name)
+				d.T.Logf("the %s shows %s:\n%s", v.name, name, text)
 			}
 		}
 		if err == nil && !slices.Equal(names, want) {
