@@ -14,36 +14,40 @@ import (
 )
 
 // Curator's consumers know nothing of claims: they take the first znode that is named qn-N. So Take renames
-// such an item to item-N for as long as it is claimed. The number keeps its place in the queue. If the claim
-// ends with its session, the item keeps the new name, and only Take delivers it again.
+// such an item to item-N for as long as it is claimed. The number keeps its place in the queue. If the
+// session expires first, the item keeps the new name, and only Take delivers it again.
 
-// hideFromCurator renames an offered item that was read at the given version. It leaves the item as it is if
-// the client cannot make an exact copy. It returns zk.ErrNoNode if Curator has taken the item, and also after
-// a lost reply. Discarding the claim then undoes the rename.
-func (i *Item) hideFromCurator(ctx context.Context, claim *ticket, version int32) error {
+// hideFromCurator makes one attempt to rename an offered item. It leaves the item as it is if the client
+// cannot make an exact copy. It returns zk.ErrNoNode if Curator has taken the item, and also if an earlier
+// attempt has lost its reply. Discarding the claim then undoes the rename.
+func (i *Item) hideFromCurator(ctx context.Context, claim *ticket, read *jute.Stat) error {
 	dir, name := path.Split(i.path)
 	number, isOffered := strings.CutPrefix(name, offerPrefix)
 	if !isOffered || len(i.Data) > maxDataBytes {
 		return nil
 	}
 	s := claim.session
-	offered := zkclient.Node{Path: i.path, Data: bytes.Clone(i.Data)}
-	err := s.do(ctx, func() (err error) {
-		offered.ACL, _, err = s.acl(offered.Path)
-		return err
-	})
-	if err != nil || slices.ContainsFunc(offered.ACL, isMasked) {
-		return err
+	acl, stat, err := s.conn.ACL(ctx, i.path)
+	switch {
+	case err != nil:
+		return publicError(err)
+	case stat.Mzxid != read.Mzxid:
+		// An emptied queue can be removed, and then reuses its names. A transaction can check only a version, so
+		// this goes unnoticed if it all happens between here and the rename.
+		return zk.ErrBadVersion
+	case slices.ContainsFunc(acl, isMasked):
+		return nil
 	}
+	offered := zkclient.Node{Path: i.path, Data: bytes.Clone(i.Data), ACL: acl}
 	hidden := offered
 	hidden.Path = dir + itemPrefix + number
 
 	// Both renames need the claim, so neither can affect the item's next consumer.
 	isClaimed := zkclient.CheckOp(claim.path, AnyVersion)
-	hide := zkclient.MultiOp(isClaimed, zkclient.DeleteOp(offered.Path, version), zkclient.CreateOp(hidden))
+	hide := zkclient.MultiOp(isClaimed, zkclient.DeleteOp(offered.Path, read.Version), zkclient.CreateOp(hidden))
 	show := zkclient.MultiOp(isClaimed, zkclient.DeleteOp(hidden.Path, 0), zkclient.CreateOp(offered))
 	claim.undo.Store(&show)
-	_, err = s.request(ctx, hide)
+	err = publicError(s.conn.Do(ctx, hide).Err)
 	if err == nil {
 		i.path = hidden.Path
 		return nil

@@ -35,7 +35,7 @@ func (c *Client) Put(ctx context.Context, path string, data []byte) error {
 
 // Offer is [Client.Put] for a queue that is shared with a SimpleDistributedQueue of Curator at path/items.
 // Its consumers take only the items of Offer, whereas [Client.Take] takes all. Take hides an item from them
-// until it is released. If its session ends first, only Take delivers that item again.
+// until it is released or the client is closed. If the session expires, only Take delivers that item again.
 //
 // To hide an item, a consumer needs the right to create items, and to administer those with a digest ACL.
 // Otherwise Curator can take the item too, and [Item.Ack] then returns [zk.ErrNoNode].
@@ -154,7 +154,8 @@ func (s *session) claim(ctx context.Context, queue, name string) (_ *Item, err e
 	if err != nil {
 		return nil, err
 	}
-	if err := item.hideFromCurator(ctx, t, znode.Stat.Version); err != nil {
+	err = s.retry(ctx, func() error { return item.hideFromCurator(ctx, t, &znode.Stat) })
+	if err != nil {
 		_ = t.remove(ctx) // It continues in the background if ctx has ended.
 		return nil, err
 	}

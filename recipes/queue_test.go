@@ -87,3 +87,35 @@ func TestQueue_TakeKeepsTheItemsACLAndNeedsNoFurtherRights(t *testing.T) {
 		e.must(e.take(c, "b").Ack(e.ctx))
 	})
 }
+
+func TestQueue_CloseReturnsClaimedItemsToCurator(t *testing.T) {
+	withVirtualEnsemble(t, func(e *virtualEnsemble) {
+		c := e.clientOf(0, e.leader)
+		e.must(c.Offer(e.ctx, "/q", []byte("a")))
+		e.take(c, "a")
+		c.Close()
+		e.wantText(e.offered("/q"), "[qn-0000000000]")
+	})
+}
+
+// While the consumer reconnects, Curator empties the queue. The numbers then begin again.
+func TestQueue_TakeDoesNotOverwriteANewItemOfTheSameName(t *testing.T) {
+	withOperator(t, func(e *virtualEnsemble, curator *zk.Conn) {
+		c, producer := e.clientOf(0, e.leader), e.clientOf(0, e.leader)
+		e.must(producer.Offer(e.ctx, "/q", []byte("old")))
+		c.staysDown.Store(true)
+		c.loseReplyTo.Store(int32(jute.OpGetACL))
+		taken := make(chan *recipes.Item, 1)
+		go func() {
+			if item, err := c.Take(e.ctx, "/q"); err == nil {
+				taken <- item
+			}
+		}()
+		e.eventually("the connection to break", c.partitioned.Load)
+		e.must(curator.Delete("/q/items/qn-0000000000", -1))
+		e.must(curator.Delete("/q/items", -1))
+		e.must(producer.Offer(e.ctx, "/q", []byte("new")))
+		c.partitioned.Store(false)
+		e.wantText(string(receive(e.fixture, taken).Data), "new")
+	})
+}

@@ -97,6 +97,7 @@ func (s *session) runSweeps() {
 		s.client.used.add(dir.(usedDir))
 	}
 	if errors.Is(context.Cause(s.ctx), ErrClosed) {
+		s.undoTickets()
 		// Closing the session would delete these too, but too late for the sweep.
 		inParallel(held, func(znode string) { _ = s.deleteIfOwned(znode) })
 		inParallel(s.client.used.takeIdle(0), s.sweep)

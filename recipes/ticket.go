@@ -56,7 +56,6 @@ func (s *session) issueTicket(
 	s.tickets.Store(t, dir)
 	go func() {
 		defer close(t.deleted)
-		defer s.tickets.Delete(t)
 		created <- t.create(ctx, dir+"/"+name, data)
 		<-wanted.Done()
 		if undo := t.undo.Load(); undo != nil {
@@ -65,6 +64,9 @@ func (s *session) issueTicket(
 		if t.path != "" {
 			t.err = s.retry(s.ctx, func() error { return s.deleteIfExists(t.path) })
 			s.forgetEphemeral(t.path, usedDir{path: dir, isLine: flags == jute.FlagEphemeralSequential})
+		}
+		if s.ctx.Err() == nil { // Otherwise undoTickets needs it.
+			s.tickets.Delete(t)
 		}
 	}()
 	var err error
@@ -140,6 +142,17 @@ func (s *session) awaitDiscarded(ctx context.Context, dir string) error {
 		}
 	}
 	return nil
+}
+
+// undoTickets makes one attempt at the undo of each ticket that a closed client has left.
+func (s *session) undoTickets() {
+	var ops []zkclient.Op
+	for key := range s.tickets.Range {
+		if undo := key.(*ticket).undo.Load(); undo != nil {
+			ops = append(ops, *undo)
+		}
+	}
+	s.conn.Pipeline(context.Background(), ops)
 }
 
 // redeem applies op exactly once, in a transaction that also deletes the ticket.
