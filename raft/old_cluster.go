@@ -79,13 +79,16 @@ func (n *Node) meetLeader(in *introduction) {
 	}
 	own := n.identity.Load()
 	founders := own.foundingPeers()
-	hasGrown := slices.ContainsFunc(voters, func(p Peer) bool { return !slices.Contains(founders, p) })
+	ownVoters := n.Status().Voters
+	members := slices.Concat(founders, ownVoters)
+	hasGrown := slices.ContainsFunc(voters, func(p Peer) bool { return !slices.Contains(members, p) })
 	switch {
 	case !n.isOldCluster(in, voters):
 	case own.ClusterID == "":
 		n.invitation.Store(in)
+	case len(ownVoters) == 0: // The node has not read its log yet. The leader will call again.
 	case !hasGrown:
-		// The same members have founded both clusters, so this one may be the older. The node stops without
+		// The same members belong to both clusters, so this one may be the older. The node stops without
 		// oldClusterFile when most of its peers reject it.
 	case own.isFounder() && slices.Contains(founders, *n.cfg.self()):
 		// A folder that was founded at another address is merely misplaced, which checkCluster reports.

@@ -150,8 +150,14 @@ func TestEmptiedExplicitFounderRejoins(t *testing.T) {
 
 // The members have once started without their volumes, and have founded a cluster in the empty folders.
 func TestOriginalFolderIsNotMarkedAsASecondCluster(t *testing.T) {
-	withCluster(t, 3, func(c *cluster) {
+	t.Run("founded by all", func(t *testing.T) { testOriginalFolder(t, 3) })
+	t.Run("grown from one", func(t *testing.T) { testOriginalFolder(t, 1) })
+}
+
+func testOriginalFolder(t *testing.T, founders int) {
+	withCluster(t, founders, func(c *cluster) {
 		c.grow(3, 3)
+		c.config.Peers = firstMembers(3)
 		volumes := maps.Clone(c.disks)
 		c.emptyFounders()
 		c.start(1, 2, 3)
