@@ -15,8 +15,9 @@ import (
 	"github.com/kalda/kalda/internal/security/authority"
 )
 
-// TLS has the nodes serve clients only over TLS, with a certificate for 127.0.0.1 from an authority that each
-// cluster makes anew. Clients need no certificate. [Cluster.ClientSettings] returns what they must trust.
+// TLS has the nodes serve clients only over TLS, with a certificate for 127.0.0.1 and localhost from an
+// authority that each cluster makes anew. Clients need no certificate. [Cluster.ClientSettings] returns what
+// they must trust.
 func TLS() Option { return func(o *options) { o.tls = true } }
 
 // User adds a user, and makes the cluster refuse clients that do not log in. Kafka accepts the mechanisms
@@ -94,7 +95,7 @@ func (c *Cluster) prepareTLS() error {
 	if err != nil {
 		return err
 	}
-	keyStore, err := ca.Issue(nodeUser, loopback, now, ca.Expiry())
+	keyStore, err := ca.Issue(nodeUser, loopback, now, ca.Expiry(), "localhost")
 	if err != nil {
 		return err
 	}

@@ -198,3 +198,14 @@ func TestSecurityAndPorts_Errors(t *testing.T) {
 		}
 	}
 }
+
+func TestTLS_CoversLocalhost(t *testing.T) {
+	for _, c := range []*embed.Cluster{embed.Kafka(t, embed.TLS()), embed.ZooKeeper(t, embed.TLS())} {
+		s := settingsOf(t, c, "")
+		s.TLS.ServerName = "localhost"
+		dialer := tls.Dialer{Config: s.TLS}
+		conn, err := dialer.DialContext(deadline(t), "tcp", s.Addrs[0])
+		must(t, err)
+		must(t, conn.Close())
+	}
+}
