@@ -72,6 +72,9 @@ type listener struct {
 	metrics      wire.AuthMetrics
 	state        atomic.Pointer[listenerState]
 	initial      *listenerState // what it began to serve with; nil before that. Node.mu guards it.
+	// awaitsPeers says that state also trusts the authorities of settings that the peers have not accepted, so
+	// it must be loaded again even if those settings are withdrawn. Node.mu guards it.
+	awaitsPeers bool
 }
 
 // listenerState is what one version of a listener's settings gives.
@@ -268,6 +271,7 @@ func (n *Node) Reconfigure(ctx context.Context, scope config.Scope) error {
 
 func (n *Node) apply(l *listener, next *listenerState) error {
 	l.publish(next)
+	l.awaitsPeers = false
 	if n.serving && l.initial == nil {
 		l.initial = next
 	}
@@ -312,7 +316,7 @@ func (n *Node) forChanged(
 	for _, l := range all {
 		old := l.state.Load()
 		sameLogins := old != nil && (old.loginsVersion == n.loginsVersion || !usesSASL(l.protocol))
-		if sameLogins && old.scope.SameSecurity(scope) {
+		if sameLogins && old.scope.SameSecurity(scope) && !l.awaitsPeers {
 			continue
 		}
 		next, err := n.load(ctx, l, scope)

@@ -57,6 +57,7 @@ func (n *Node) applyIfPeersAccept(l *listener, next *listenerState) error {
 	}
 	if old := l.state.Load(); old != nil && old.tls != nil && next.tls != nil {
 		if err := old.tls.CheckWithPeers(next.tls); err != nil {
+			l.awaitsPeers = true
 			return err
 		}
 	}

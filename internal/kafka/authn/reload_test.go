@@ -131,7 +131,8 @@ func TestAFailedReloadIsRepeated(t *testing.T) {
 func TestANewIssuerFromAConfigProviderWaitsForThePeers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, dir, network := newFixture(t), t.TempDir(), memnet.New()
-		mount(dir, tlsSecret(t, "localhost"))
+		original := tlsSecret(t, "localhost")
+		mount(dir, original)
 		must(0, f.load("SSL", directoryProvider, "ssl.keystore.type=PEM\nssl.truststore.type=PEM",
 			"inter.broker.listener.name=X\nssl.client.auth=required", "advertised.listeners=X://localhost:2",
 			fmt.Sprintf("ssl.keystore.key=${dir:%[1]s:tls.key}\nssl.keystore.certificate.chain=${dir:%[1]s:tls.crt}", dir),
@@ -148,6 +149,19 @@ func TestANewIssuerFromAConfigProviderWaitsForThePeers(t *testing.T) {
 		f.contains(f.node.Reconfigure(t.Context(), scope), "no peer has confirmed")
 		f.contains(f.node.Certificate("X").Equal(old), "true")
 
+		// An operator who puts the old secret back withdraws the new authority too.
+		mount(dir, original)
+		f.contains(f.reloadFiles(), "<nil>")
+		for _, l := range f.node.current() {
+			if stores := l.state.Load().tls; stores != nil {
+				for _, authority := range stores.Authorities() {
+					f.contains(old.CheckSignatureFrom(authority), "<nil>")
+				}
+			}
+		}
+
+		mount(dir, tlsSecret(t, "localhost"))
+		f.contains(f.reloadFiles(), "no peer has confirmed")
 		peers = nil
 		time.Sleep(reloadRetryInterval)
 		f.contains(f.reloadFiles(), "<nil>")
