@@ -127,10 +127,13 @@ func writeFile(path, text string) error {
 		return err
 	}
 	_, err = file.WriteString(text)
+	if err == nil {
+		err = keepOwner(file, path)
+	}
 	if err == nil && strings.HasSuffix(path, ".crt") {
 		err = file.Chmod(0o644)
 	}
-	err = errors.Join(err, keepOwner(file, path), file.Sync(), file.Close())
+	err = errors.Join(err, file.Sync(), file.Close())
 	if err == nil {
 		err = os.Rename(file.Name(), path)
 	}
