@@ -139,7 +139,12 @@ func (b *Balancer) Decommission(ctx context.Context, cfg balance.Config, unregis
 			return err
 		}
 	}
-	return nil
+	if !unregister {
+		return nil
+	}
+	// With auto-join, a voter may have returned before it stopped: Apache's does so at once, and Kalda's after a
+	// restart.
+	return b.removeVoters(ctx, cfg.Remove)
 }
 
 func (v *View) holdsAny(ids []int32) bool {
