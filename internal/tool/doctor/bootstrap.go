@@ -3,6 +3,8 @@ package doctor
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"slices"
 	"strings"
@@ -122,10 +124,9 @@ func (x *examination) securitySettingsToTry() ([]*authn.Client, error) {
 // the client. It returns the address of the best server to ask about the cluster, and the security settings
 // that this server accepts. The settings are nil if there is no such server.
 func (x *examination) chooseServer(ctx context.Context) (string, *authn.Client) {
-	const advice = "Pass this listener's client TLS and SASL settings with --command-config."
 	settings, err := x.securitySettingsToTry()
 	if err != nil {
-		x.addFinding(Error, "security", x.options.Bootstrap, err.Error(), advice)
+		x.addFinding(Error, "security", x.options.Bootstrap, err.Error(), securityAdvice(err))
 		return "", nil
 	}
 	var servers []*bootstrapServer
@@ -143,7 +144,7 @@ func (x *examination) chooseServer(ctx context.Context) (string, *authn.Client) 
 			x.addFinding(Error, "cluster", s.addr, "cannot connect to the bootstrap server: "+rootCause(s.dialErr).Error(),
 				"Start the node, or correct the address. If the node is running, check for a firewall.")
 		case s != best && peer.IsSecurityError(s.err):
-			x.addFinding(Error, "security", s.addr, s.err.Error(), advice)
+			x.addFinding(Error, "security", s.addr, s.err.Error(), securityAdvice(s.err))
 		case s.timedOut() && !best.timedOut():
 			x.addFinding(Warning, "cluster", s.addr, "the bootstrap server accepts connections but does not answer within "+
 				dialTimeout.String(), "Check whether its process is paused or overloaded, and check max.connections and any proxy in front of it.")
@@ -160,9 +161,25 @@ func (x *examination) chooseServer(ctx context.Context) (string, *authn.Client) 
 		}
 	}
 	if peer.IsSecurityError(best.err) {
-		x.addFinding(Error, "security", best.addr, best.err.Error(), advice)
+		x.addFinding(Error, "security", best.addr, best.err.Error(), securityAdvice(best.err))
 		return "", nil
 	}
 	x.logsInAsNode = best.security != settings[0]
 	return best.addr, best.security
+}
+
+// securityAdvice says which side to correct after a failed handshake or login.
+func securityAdvice(err error) string {
+	_, refusedServer := errors.AsType[*tls.CertificateVerificationError](err)
+	_, isUntrusted := errors.AsType[x509.UnknownAuthorityError](err)
+	invalid, isInvalid := errors.AsType[x509.CertificateInvalidError](err)
+	switch {
+	case !refusedServer || isUntrusted:
+		return "Pass this listener's client TLS and SASL settings with --command-config."
+	case isInvalid && invalid.Reason == x509.Expired:
+		return "Renew the server's certificate or its authority, unless this machine's clock is wrong. " +
+			"`kalda doctor FILE` on the server says which. `kalda init DIR` has --renew and --renew-authority for that."
+	}
+	return "Connect by a name that the server's certificate has, or correct that certificate. " +
+		"`kalda doctor FILE` on the server checks it."
 }

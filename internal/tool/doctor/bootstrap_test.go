@@ -2,6 +2,8 @@ package doctor
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +16,8 @@ import (
 
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/peer"
+	"github.com/kalda/kalda/internal/security/certs"
+	"github.com/kalda/kalda/internal/security/certs/certtest"
 	"github.com/kalda/kalda/internal/security/tlsinfo"
 	"github.com/kalda/kalda/internal/testing/clustertest"
 	"github.com/kalda/kalda/internal/transport"
@@ -102,6 +106,40 @@ func TestSendRequestTriesTheNextAddressAfterADisconnectInAHandshake(t *testing.T
 		}})
 		if _, err := x.sendRequest(t.Context(), nil, "name:1", nil); err == nil || attempts != want {
 			t.Errorf("%v: %d attempts, want %d", cause, attempts, want)
+		}
+	}
+}
+
+func TestAdviceForARefusedServerCertificate(t *testing.T) {
+	ca := certtest.NewCA(t)
+	expire := func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) }
+	for _, test := range []struct {
+		key  certs.Store
+		want string
+	}{
+		{ca.IssueWith(expire), "Renew"},
+		{ca.Intermediate(expire).Issue("server", "127.0.0.1"), "Renew"},
+		{ca.Issue("server", "elsewhere"), "a name that"},
+		{certtest.NewCA(t).Issue("server", "127.0.0.1"), "--command-config"},
+	} {
+		p := newHealthyNode(t)
+		stores, err := certs.New(certs.Options{KeyStore: test.key})
+		p.must(err)
+		server, err := tls.Listen("tcp", "127.0.0.1:0", stores.ServerConfig())
+		p.must(err)
+		go func() {
+			for conn, err := server.Accept(); err == nil; conn, err = server.Accept() {
+				_, _ = conn.Read(make([]byte, 1))
+				conn.Close()
+			}
+		}()
+		p.host.Network, p.host.SendRequest = transport.OS(), sendKafkaRequest
+		r := Run(t.Context(), &Options{Bootstrap: server.Addr().String(), Host: &p.host, Client: map[string]string{
+			"security.protocol": "SSL", "ssl.truststore.type": "PEM", "ssl.truststore.location": ca.TrustStore().Path,
+		}})
+		server.Close()
+		if !strings.Contains(fmt.Sprint(r.Findings), test.want) {
+			t.Errorf("want %q in %+v", test.want, r.Findings)
 		}
 	}
 }

@@ -57,14 +57,21 @@ func (x *examination) loadConfig(ctx context.Context) {
 	}
 }
 
-// isZooKeeperConfig recognizes a zoo.cfg by its keys.
+// isZooKeeperConfig recognizes a zoo.cfg, which may be broken, by its name or by its keys.
 func isZooKeeperConfig(file string) bool {
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return false
+	name := strings.ToLower(filepath.Base(file))
+	if name == "zookeeper.properties" || strings.HasPrefix(name, "zoo") && strings.HasSuffix(name, ".cfg") {
+		return true
 	}
-	p, err := textfile.Properties(text)
-	return err == nil && p["dataDir"]+p["clientPort"]+p["tickTime"] != ""
+	text, _ := os.ReadFile(file) // Loading the file reports these two errors.
+	settings, _ := textfile.Properties(text)
+	for key := range settings {
+		switch strings.ToLower(key) {
+		case "datadir", "clientport", "secureclientport", "ticktime", "initlimit", "synclimit":
+			return true
+		}
+	}
+	return false
 }
 
 // listsIneffectiveKeys reports whether a warning from loading the configuration is a list of keys that have
