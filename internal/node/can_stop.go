@@ -15,7 +15,10 @@ func (n *Node) canStop(ctx context.Context) canstop.Verdict {
 		return canstop.Unknown(int64(self), "this node is "+*reason, false)
 	}
 	if !n.cfg.Broker {
-		return stopquery.AskQuorum(ctx, n.observer.collector.Controller, n.source.controlPlane(ctx), self)
+		report := n.report()
+		v := stopquery.AskQuorum(ctx, n.observer.collector.Controller, n.source.controlPlane(ctx), self)
+		v.RestartWouldFail = len(report.RestartProblems) > 0
+		return v
 	}
 	addr, err := n.brokerAddr(meta.NodeID(self))
 	if err != nil {

@@ -179,3 +179,7 @@ func TestQuorum_TwoVotersDoNotBlockAChangeOfMembers(t *testing.T) {
 	want(t, DecideForAll([]*Quorum{quorumOf(2, 2), quorumOf(5, 5)}, 1), false, "disagree")
 	want(t, DecideForAll([]*Quorum{quorumOf(3, 3), quorumOf(7, 7)}, 1), false, "disagree")
 }
+
+func TestVerdict_AFailingRestartIsNoObstacle(t *testing.T) {
+	want(t, Verdict{RestartWouldFail: true}, true, "would not work after a restart")
+}

@@ -31,6 +31,9 @@ type Verdict struct {
 	Notes     []Reason // what has no redundancy by design
 	// Final says that waiting will not help, because the node's id or the user's rights are wrong.
 	Final bool
+	// RestartWouldFail says that the node reports files with which it would not work again. That is no obstacle,
+	// because the stop may be for good, or part of the repair.
+	RestartWouldFail bool
 }
 
 // Unknown returns the verdict for a cluster that could not be observed.
@@ -58,6 +61,9 @@ func (v Verdict) Text(sees func(topic string) bool) string {
 	}
 	list("- ", v.Obstacles)
 	list("- no redundancy by design: ", v.Notes)
+	if v.RestartWouldFail { // The cause quotes settings, which the reader may have no right to see.
+		lines = append(lines, "- warning: it would not work after a restart; `kalda doctor` says why")
+	}
 	return strings.Join(lines, "\n")
 }
 

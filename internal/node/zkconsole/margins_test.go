@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/transport/memnet"
+	"github.com/kalda/kalda/internal/web/stopquery"
 )
 
 func TestAnEditedFileIsCheckedForTheNextStart(t *testing.T) {
@@ -28,6 +29,23 @@ func TestAnEditedFileIsCheckedForTheNextStart(t *testing.T) {
 			r := c.view(t.Context()).Self.Report
 			if !strings.Contains(fmt.Sprint(r.RestartProblems), want) || r.Settings["syncLimit"] != "5" {
 				t.Errorf("%s: %+v", line, r)
+			}
+		}
+	})
+}
+
+func TestCanStopWarnsOfAServerThatWouldNotRestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := &trio{T: t, network: memnet.New()}
+		e.start(1)
+		e.start(2)
+		e.must(os.WriteFile(e.start(3).config.Path, []byte("tickTime=x"), 0o600))
+		time.Sleep(15 * time.Second)
+		query := stopquery.Ensemble{Network: e.network.Host("app"), Servers: []string{"zk1:2181"}}
+		for id, warns := range map[int64]bool{1: false, 2: false, 3: true} {
+			v := query.Ask(t.Context(), id)
+			if text := v.Text(nil); !v.CanStop() || strings.Contains(text, "after a restart") != warns {
+				t.Errorf("server %d: %s", id, text)
 			}
 		}
 	})

@@ -131,3 +131,6 @@ func (n *Node) formatIfEmpty() error {
 	o.NoInitialControllers = o.Controller && !o.StaticVoters && !o.Standalone && o.InitialControllers == ""
 	return storage.Format(n.Disk, &o, io.Discard)
 }
+
+// ConfigPath returns the file from which the node was last started.
+func (n *Node) ConfigPath() string { return n.config.Path }

@@ -1,6 +1,8 @@
 package canstop
 
 import (
+	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -149,4 +151,17 @@ func TestReadiness_NamesNoTopic(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 	})
+}
+
+func TestCanStop_WarnsOfANodeThatWouldNotRestart(t *testing.T) {
+	for _, id := range []int32{1, 2, 3} { // with both roles, a controller and a broker
+		cfg := clustertest.Config{Combined: 1, Controllers: 1, Brokers: 1}
+		clustertest.Run(t, cfg, func(t *testing.T, c *clustertest.Cluster) {
+			if err := os.Remove(c.Node(id).ConfigPath()); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Minute)
+			want(t, c, fmt.Sprint(id, " --wait"), 0, "would not work after a restart")
+		})
+	}
 }

@@ -51,6 +51,7 @@ func (s *survey) observeBroker(ctx context.Context, id int32) (*canstop.Broker, 
 		if r.ID != int64(id) {
 			return nil, errors.New("another node answers")
 		}
+		s.noteRestart(r)
 		b.NotReady, b.CutOff = r.NotReady != "", !r.HasMetadata
 		b.Unreachable = len(r.FailedCallBacks) > 0
 		for _, link := range r.BrokenLinks {

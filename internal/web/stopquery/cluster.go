@@ -79,6 +79,15 @@ type survey struct {
 	node       int32
 	brokers    map[int32]kmsg.Requestor
 	controller kmsg.Requestor
+
+	restartWouldFail bool
+}
+
+// noteRestart looks at a report, which may be nil, if it is that of the node in question.
+func (s *survey) noteRestart(r *health.Report) {
+	if r != nil && r.ID == int64(s.node) {
+		s.restartWouldFail = len(r.RestartProblems) > 0
+	}
 }
 
 func (c Cluster) askThrough(ctx context.Context, addr string, node int32) (v canstop.Verdict, err error) {
@@ -119,6 +128,7 @@ func (c Cluster) askThrough(ctx context.Context, addr string, node int32) (v can
 		s.rereadEnds(ctx)
 		v = s.Decide(node)
 	}
+	v.RestartWouldFail = s.restartWouldFail
 	return v, ctx.Err()
 }
 
@@ -135,6 +145,9 @@ func (s *survey) observeControlPlane(ctx context.Context, server kmsg.Requestor,
 	answer, _, err := healthquery.Ask(ctx, server, healthquery.Question{ControlPlane: true})
 	if err != nil {
 		return err
+	}
+	for _, c := range answer.Controllers {
+		s.noteRestart(c.Report)
 	}
 	isKRaft := slices.ContainsFunc(versions.ApiKeys, func(api kmsg.ApiVersionsResponseApiKey) bool {
 		return api.ApiKey == int16(kmsg.DescribeQuorum)

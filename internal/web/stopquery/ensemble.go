@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/core/canstop"
 	"github.com/kalda/kalda/internal/core/zab"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/transport"
+	"github.com/kalda/kalda/internal/web/healthquery"
 	"github.com/kalda/kalda/internal/web/zkquery"
 	"github.com/kalda/kalda/internal/zkclient"
 	"github.com/kalda/kalda/internal/zookeeper/ensemble"
@@ -22,6 +24,9 @@ const maxServers = 255
 
 // maxMemberLists allows for the old and the new list of one change.
 const maxMemberLists = 2
+
+// reportTimeout is short, because the verdict ages while a server that hangs is asked for its report.
+const reportTimeout = 2 * time.Second
 
 // Ensemble is the way to a ZooKeeper ensemble.
 //
@@ -56,7 +61,9 @@ func (e Ensemble) Ask(ctx context.Context, node int64) canstop.Verdict {
 	members := seed.members
 	if len(members.Servers) == 0 { // It is a standalone server, which needs no id.
 		q := canstop.Quorum{Membership: zab.Membership{Members: []zab.Member{{ID: node, Weight: 1}}}}
-		return q.Decide(node)
+		v := q.Decide(node)
+		v.RestartWouldFail = e.restartWouldFail(ctx, seed.addr)
+		return v
 	}
 	// While a rolling restart changes a static ensemble, the servers have different lists of members.
 	lists := []zoocfg.Members{members}
@@ -80,8 +87,40 @@ func (e Ensemble) Ask(ctx context.Context, node int64) canstop.Verdict {
 	v := canstop.DecideForAll(quorums, node)
 	if !v.CanStop() {
 		v.Obstacles = append(v.Obstacles, unasked...)
+		return v
+	}
+	if member, isMember := members.Server(node); isMember {
+		addr := e.addrOf(member, members, seed.addr)
+		for _, visited := range visits {
+			if visited.err == nil && visited.idByte == byte(node) {
+				addr = visited.addr
+			}
+		}
+		v.RestartWouldFail = e.restartWouldFail(ctx, addr)
 	}
 	return v
+}
+
+// restartWouldFail asks a server for its health report. Apache's logs a warning for that, so only a verdict
+// that ends a wait asks.
+func (e Ensemble) restartWouldFail(ctx context.Context, addr string) bool {
+	collector := &healthquery.EnsembleCollector{Network: e.Network, Timeout: reportTimeout}
+	if e.Network == nil {
+		collector.Network = transport.OS()
+	}
+	if e.Security.TLS != nil {
+		collector.Network = zkquery.WithTLS(collector.Network, e.Security.TLS)
+	}
+	report := collector.Ask(ctx, addr).Self.Report
+	return report != nil && len(report.RestartProblems) > 0
+}
+
+// addrOf returns a member's address for this client, or "".
+func (e Ensemble) addrOf(member zoocfg.Server, members zoocfg.Members, seed string) string {
+	if e.Security.TLS != nil {
+		return zkquery.TLSAddrOf(member, members, seed)
+	}
+	return zkquery.ClientAddrOf(member, members, seed)
 }
 
 // unvisited returns the addresses of the voters besides node that are still to be asked, and names those
@@ -91,10 +130,7 @@ func (e Ensemble) unvisited(
 ) (addrs []string, unasked []canstop.Reason) {
 	current := currentMembers(members, visits)
 	for _, member := range members.Servers {
-		if e.Security.TLS != nil {
-			member.ClientAddr = member.SecureAddr
-		}
-		switch addr := zkquery.ClientAddrOf(member, members, seed); {
+		switch addr := e.addrOf(member, members, seed); {
 		case member.ID == node || member.Observer || current[member.ID]:
 		case addr == "":
 			text := fmt.Sprintf("server.%d has no client address; if it runs, list it in `kalda can-stop --zookeeper`", member.ID)
