@@ -107,6 +107,7 @@ type result struct {
 	passed    int // tests and checks
 	took, cpu time.Duration
 	err       error
+	excerpt   string // of a failed suite's output
 }
 
 // runAll starts the suites in order, up to -jobs at once. An exclusive suite takes all of these slots.
@@ -134,6 +135,7 @@ func runAll(env *launch.Env, chosen []spec) []result {
 
 var (
 	passLine     = regexp.MustCompile(`^\s*(--- PASS|ok\s|found )|^Benchmark\S+\s+\d`)
+	failureLine  = regexp.MustCompile(`FAIL|panic: |: kept /`)
 	progressLine = regexp.MustCompile(`^\s*=== (RUN|PAUSE|CONT|NAME)`)
 	// What a suite has left out is shown even if it passes.
 	notRunLine = regexp.MustCompile(`^\s*not run: |, \d+ not run$`)
@@ -187,8 +189,18 @@ func runSuite(env *launch.Env, s spec) (r result) {
 	}
 	if r.err != nil {
 		fmt.Printf("%s--- %s FAILED: %s\n", hidden.String(), s.name, strings.Join(args, " "))
+		r.excerpt = failureExcerpt(hidden.String())
 	}
 	return r
+}
+
+// failureExcerpt returns the lines around the first sign of a failure. They are repeated after the results,
+// because the end of a long log is often all that is kept.
+func failureExcerpt(output string) string {
+	const linesAround = 6
+	lines := strings.SplitAfter(output, "\n")
+	first := max(slices.IndexFunc(lines, failureLine.MatchString), 0)
+	return strings.Join(lines[max(first-linesAround, 0):min(first+linesAround, len(lines))], "")
 }
 
 func (s spec) checkNeeds() error {
@@ -219,7 +231,14 @@ func printResults(results []result) error {
 	if err := table.Flush(); err != nil || failed == 0 {
 		return err
 	}
-	return errors.New("some suites failed")
+	var names []string
+	for _, r := range results {
+		if r.err != nil {
+			fmt.Print(r.excerpt)
+			names = append(names, r.name)
+		}
+	}
+	return errors.New("failed: " + strings.Join(names, ", "))
 }
 
 func printList(out io.Writer) error {
