@@ -37,7 +37,7 @@ type cachedSchema struct {
 
 func newSchemaCache(capacity int) *schemaCache {
 	return &schemaCache{
-		checks: make(slots, maxChecks), capacity: capacity, entries: map[[sha256.Size]byte]cachedSchema{},
+		checks: newSlots(maxChecks), capacity: capacity, entries: map[[sha256.Size]byte]cachedSchema{},
 	}
 }
 
@@ -87,9 +87,10 @@ func (c *schemaCache) add(key [sha256.Size]byte, entry cachedSchema) {
 type parser struct {
 	ctx   context.Context
 	cache *schemaCache
+	from  sender
 }
 
-func (q *request) parser() parser { return parser{q.ctx(), q.schemas} }
+func (q *request) parser() parser { return parser{q.ctx(), q.schemas, q.user.Client()} }
 
 // Print implements subjects.Parser.
 func (p parser) Print(source subjects.Source, normalize bool) (string, error) {
@@ -106,10 +107,10 @@ func (p parser) serialize(source subjects.Source) (string, error) {
 }
 
 func (p parser) render(source subjects.Source, form func(schema.Schema) string) (string, error) {
-	if err := p.cache.checks.acquire(p.ctx); err != nil {
+	if err := p.cache.checks.acquire(p.ctx, p.from); err != nil {
 		return "", err
 	}
-	defer p.cache.checks.release()
+	defer p.cache.checks.release(p.from)
 	parsed, err := p.cache.parse(source)
 	if err != nil {
 		return "", err
@@ -119,10 +120,10 @@ func (p parser) render(source subjects.Source, form func(schema.Schema) string) 
 
 // CheckReads implements subjects.Parser.
 func (p parser) CheckReads(reader, writer subjects.Source) ([]string, error) {
-	if err := p.cache.checks.acquire(p.ctx); err != nil {
+	if err := p.cache.checks.acquire(p.ctx, p.from); err != nil {
 		return nil, err
 	}
-	defer p.cache.checks.release()
+	defer p.cache.checks.release(p.from)
 	parsedReader, readerErr := p.cache.parse(reader)
 	parsedWriter, writerErr := p.cache.parse(writer)
 	if err := cmp.Or(readerErr, writerErr); err != nil {

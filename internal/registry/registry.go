@@ -14,6 +14,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/registry/store"
+	"github.com/kalda/kalda/internal/transport/perclient"
 )
 
 // The bounds of a request.
@@ -33,6 +34,7 @@ type Registry struct {
 	schemas     *schemaCache
 	routes      []route
 	largeBodies slots
+	writers     *perclient.Slots[sender]
 	crossOrigin http.CrossOriginProtection
 
 	served, refused, failed obs.Counter
@@ -43,7 +45,8 @@ func New(cfg store.Config, limit memory.Limit) *Registry {
 	return &Registry{
 		clusterID: cfg.ClusterID, store: store.New(cfg), routes: routes(),
 		schemas:     newSchemaCache(limit.Fit(memory.ParsedSchemas, maxCacheBytes)),
-		largeBodies: make(slots, maxLargeBodies),
+		largeBodies: newSlots(maxLargeBodies),
+		writers:     perclient.New[sender](1),
 	}
 }
 

@@ -85,7 +85,7 @@ func (q *request) write(plan func(*subjects.State) (any, []schemalog.Record, err
 	}
 	_, err := q.read(func(s *subjects.State) (any, error) { return planOnce(s) })
 	if err == nil && len(records) > 0 {
-		err = q.store.Write(q.ctx(), planOnce, q.http.Method != http.MethodDelete)
+		err = q.commit(planOnce, q.http.Method != http.MethodDelete)
 	}
 	return answer, err
 }
@@ -101,7 +101,7 @@ func (q *request) decodeBody(into any) error {
 	var body bytes.Buffer
 	_, err := io.CopyN(&body, q.http.Body, smallBodyBytes)
 	if err == nil {
-		if err := q.largeBodies.acquire(q.ctx()); err != nil {
+		if err := q.largeBodies.acquire(q.ctx(), q.user.Client()); err != nil {
 			return err
 		}
 		q.hasLargeBody = true
@@ -125,7 +125,7 @@ func (q *request) release() {
 		q.cancel()
 	}
 	if q.hasLargeBody {
-		q.largeBodies.release()
+		q.largeBodies.release(q.user.Client())
 	}
 }
 
@@ -162,19 +162,3 @@ func page[T any](q *request, items []T) []T {
 	}
 	return items
 }
-
-// slots bounds how many requests do something at once.
-type slots chan struct{}
-
-func (s slots) acquire(ctx context.Context) error {
-	if ctx.Err() == nil {
-		select {
-		case s <- struct{}{}:
-			return nil
-		case <-ctx.Done():
-		}
-	}
-	return subjects.Timeout.Errorf("The request did not finish within %v", requestTimeout)
-}
-
-func (s slots) release() { <-s }

@@ -51,7 +51,7 @@ func (q *request) firstReadable(versions iter.Seq[*subjects.Version]) (*subjects
 }
 
 func (q *request) showBody(s *subjects.State, versions iter.Seq[*subjects.Version]) (any, error) {
-	v, err := q.firstReadable(versions)
+	v, err := q.readableSchema(s, versions)
 	if err != nil {
 		return nil, err
 	}

@@ -14,6 +14,9 @@ func (q *request) register() (any, error) {
 		return nil, err
 	}
 	return q.write(func(s *subjects.State) (any, []schemalog.Record, error) {
+		if found, err := q.findImport(s, r, q.mayWrite); found != nil || err != nil {
+			return found, nil, err
+		}
 		if err := q.authorizeSchema(s, acl.Write, &r); err != nil {
 			return nil, nil, err
 		}
@@ -35,6 +38,9 @@ func (q *request) lookUp() (any, error) {
 		return nil, err
 	}
 	return q.read(func(s *subjects.State) (any, error) {
+		if found, err := q.findImport(s, r, q.mayRead); found != nil || err != nil {
+			return found, err
+		}
 		if err := q.authorizeSchema(s, acl.Describe, &r); err != nil {
 			return nil, err
 		}
@@ -109,11 +115,7 @@ func (q *request) readVersion(answer func(*subjects.State, *subjects.Version) (a
 		return nil, err
 	}
 	return q.read(func(s *subjects.State) (any, error) {
-		subject, err := q.target(s, acl.Describe)
-		if err != nil {
-			return nil, err
-		}
-		v, err := s.Version(subject, number, q.flag("deleted"))
+		v, err := q.readableVersion(s, number)
 		if err != nil {
 			return nil, err
 		}

@@ -91,8 +91,7 @@ func (s *State) identify(p Parser, c *candidate) (Version, error) {
 	if v != nil {
 		return *v, nil
 	}
-	highest, _ := s.highestID.Get(context)
-	return Version{ID: highest + 1, Body: c.Body}, err
+	return Version{ID: s.lastID(context) + 1, Body: c.Body}, err
 }
 
 func (s *State) nextVersion(subject string) int32 {

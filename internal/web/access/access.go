@@ -13,7 +13,6 @@ import (
 	"net/url"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/format/jute"
@@ -56,14 +55,8 @@ type Gate struct {
 	PlaintextLogin bool
 
 	once   sync.Once
-	checks chan struct{}
+	checks *passwordChecks
 }
-
-// A wrong password occupies one of the concurrent checks for a while, which limits the rate of guesses.
-const (
-	maxPasswordChecks = 4
-	failureDelay      = 200 * time.Millisecond
-)
 
 // Refusal says why a request is not served.
 type Refusal struct {
@@ -133,18 +126,9 @@ func (g *Gate) acceptsPasswords(r *http.Request) bool {
 }
 
 func (g *Gate) checkPassword(ctx context.Context, name, password string, client netip.Addr) *User {
-	g.once.Do(func() { g.checks = make(chan struct{}, maxPasswordChecks) })
-	select {
-	case g.checks <- struct{}{}:
-		defer func() { <-g.checks }()
-	case <-ctx.Done():
-		return nil
-	}
-	user := g.Password(name, password, client)
-	if user == nil {
-		time.Sleep(failureDelay)
-	}
-	return user
+	g.once.Do(func() { g.checks = newPasswordChecks() })
+	verify := func() *User { return g.Password(name, password, client) }
+	return g.checks.run(ctx, sender{client, name}, password, verify)
 }
 
 type userKey struct{}

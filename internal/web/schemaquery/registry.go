@@ -5,6 +5,7 @@
 package schemaquery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/memory"
+	"github.com/kalda/kalda/internal/core/subjects"
 	"github.com/kalda/kalda/internal/format/schemalog"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/registry"
@@ -39,6 +41,8 @@ type Registry struct {
 	restricted *authorizer.Session // nil if the user may see whatever the client gets
 	outage     error               // so that a silent registry costs one timeout
 	memory     memory.Limit
+	// referenced holds the versions that the schemas shown to a restricted user refer to. They have no Name.
+	referenced map[client.Reference]bool
 }
 
 // As returns the registry as a user sees it, or nil if s is nil.
@@ -51,7 +55,9 @@ func (s *Source) As(user authorizer.Session) *Registry {
 	case user.Allows(acl.Read, acl.Topic, schemalog.Topic):
 		return &Registry{client: s.Outside, memory: s.Memory}
 	}
-	return &Registry{client: s.Outside, restricted: &user, memory: s.Memory}
+	return &Registry{
+		client: s.Outside, restricted: &user, memory: s.Memory, referenced: map[client.Reference]bool{},
+	}
 }
 
 var errDenied = &client.Error{
@@ -89,9 +95,9 @@ func Refusal(err error) error {
 
 // Subjects returns the subjects by name.
 func (r *Registry) Subjects(ctx context.Context) ([]string, error) {
-	subjects, err := call(ctx, r, r.client.Subjects)
-	slices.Sort(subjects)
-	return slices.DeleteFunc(subjects, r.hides), err
+	names, err := call(ctx, r, r.client.Subjects)
+	slices.Sort(names)
+	return slices.DeleteFunc(names, r.hides), err
 }
 
 // Versions returns a subject's versions, the oldest first.
@@ -116,16 +122,30 @@ func (r *Registry) VersionsOf(ctx context.Context, id int32) ([]client.Reference
 
 // Version implements serde.Registry.
 func (r *Registry) Version(ctx context.Context, subject string, version int32) (client.Schema, error) {
-	if r.hides(subject) {
+	qualified := subjects.Qualify(subjects.DefaultContext, subject)
+	isReferenced := r.referenced[client.Reference{Subject: qualified, Version: version}]
+	if r.hides(subject) && !isReferenced {
 		return client.Schema{}, errDenied
 	}
 	found, err := call(ctx, r, func(ctx context.Context) (client.Schema, error) {
 		return r.client.Version(ctx, subject, version)
 	})
-	if err == nil && r.hides(found.Subject) { // The name was an alias.
+	if err == nil && found.Subject != qualified && r.hides(found.Subject) { // The name was an alias.
 		return client.Schema{}, errDenied
 	}
+	r.allowReferences(subject, found)
 	return found, err
+}
+
+// allowReferences extends the right to read a schema of a subject to the versions that it refers to.
+func (r *Registry) allowReferences(subject string, shown client.Schema) {
+	if r.restricted == nil {
+		return
+	}
+	for _, to := range shown.References {
+		target := subjects.Sibling(cmp.Or(shown.Subject, subject), to.Subject)
+		r.referenced[client.Reference{Subject: target, Version: to.Version}] = true
+	}
 }
 
 // ByID implements serde.Registry.
@@ -134,7 +154,9 @@ func (r *Registry) ByID(ctx context.Context, id int32, subject string) (client.S
 		if err := r.authorizeID(ctx, id); err != nil {
 			return client.Schema{}, err
 		}
-		return r.client.ByID(ctx, id, subject)
+		found, err := r.client.ByID(ctx, id, subject)
+		r.allowReferences(subject, found)
+		return found, err
 	})
 }
 
@@ -143,8 +165,8 @@ func (r *Registry) authorizeID(ctx context.Context, id int32) error {
 	if r.restricted == nil {
 		return nil
 	}
-	subjects, err := r.client.SubjectsOf(ctx, id)
-	if err == nil && len(slices.DeleteFunc(subjects, r.hides)) == 0 {
+	names, err := r.client.SubjectsOf(ctx, id)
+	if err == nil && len(slices.DeleteFunc(names, r.hides)) == 0 {
 		return errDenied
 	}
 	return err
