@@ -80,6 +80,37 @@ func TestEncode_TakesEachForm(t *testing.T) {
 	}
 }
 
+func TestEncode_TakesTheBranchThatKeepsTheNumber(t *testing.T) {
+	twins := "[" + record("F", `["null","float"]`) + "," + record("G", `"float"`) + "," +
+		record("D", `"double"`) + "]"
+	for _, c := range [][3]string{
+		{`["null","int","long","float","double","string"]`, "1234567.89", `{"double":1234567.89}`},
+		{`["null","double","long"]`, "9007199254740993", `{"long":9007199254740993}`},
+		{`["double","long"]`, "1234567890123456800", `{"long":1234567890123456800}`},
+		{`["float","int"]`, "16777217", `{"int":16777217}`},
+		{`["float","double"]`, "0.5", `{"float":0.5}`},
+		{`["float","double"]`, "0.1", `{"double":0.1}`},
+		{`["double","float"]`, "0.1", `{"double":0.1}`},
+		{`["float","double"]`, "1e-60", `{"double":1e-60}`},
+		{`["double",` + money + `]`, "19.99", `{"bytes":19.99}`},
+		{`["float",` + timestamp + `]`, "123456790", "123456790"},
+		{`["null","float"]`, "0.1", "0.1"},
+		{`["null","double"]`, "0.10000000000000001", "0.1"},
+		{twins, `{"a":1234567.89}`, `{"D":{"a":1234567.89}}`},
+		{twins, `{"a":0.1}`, `{"D":{"a":0.1}}`},
+		// The user or the schema has chosen the type.
+		{`["float","double"]`, `{"float":16777217}`, `{"float":16777216}`},
+		{`["null",` + record("R", `"float"`) + `]`, `{"a":16777217}`, `{"a":16777216}`},
+		{record("R", `["float","double"],"default":0.1`), "{}", `{"a":{"float":0.1}}`},
+	} {
+		s := mustParse(t, c[0])
+		payload, err := s.Encode(nil, []byte(c[1]), "")
+		if got, _ := s.Decode(nil, payload); err != nil || string(got) != c[2] {
+			t.Errorf("%v: got %s, %v", c, got, err)
+		}
+	}
+}
+
 func TestEncode_NamesWhatIsWrong(t *testing.T) {
 	list := record("R", `{"type":"array","items":["null",`+record("S", `"int"`)+`]}`)
 	twins := record("A", `["A",`+record("B", `["A","B"]`)+`]`)
@@ -93,6 +124,11 @@ func TestEncode_NamesWhatIsWrong(t *testing.T) {
 		{money, "1e999999", "expected a decimal"},
 		{timestamp, `"2020-01-01T00:00:00.0001Z"`, "cannot hold"},
 		{`{"type":"long","logicalType":"timestamp-nanos"}`, `"9000-01-01T00:00:00Z"`, "cannot hold"},
+		{timestamp, `"2020-01-01T00:00:00.0000000001Z"`, "cannot hold"},
+		{`["null","float"]`, "16777217", `write {"float": value} to round it`},
+		{`["long","double"]`, "9223372036854775809", "without rounding"},
+		{`["null","double"]`, "1e-9999", "without rounding"},
+		{"[" + record("F", `"float"`) + "," + record("G", `"float"`) + "]", `{"a":16777217}`, "without rounding"},
 		{`"float"`, "1e39", "too large"},
 		{`"bytes"`, `"日"`, "U+00FF"},
 		{twins, strings.Repeat(`{"a":`, 60) + "1" + strings.Repeat("}", 60), "limit exceeded"},

@@ -17,6 +17,7 @@ import (
 const (
 	bytesPerStep   = 32
 	bigNumberSteps = 20
+	lossSteps      = 3
 )
 
 // Encode fills in defaults, and takes the value of a union either bare or as {"label": value}.
@@ -46,6 +47,9 @@ type encoder struct {
 	// inDefault is set inside a default, which has no wrappers, ignores logical types and may have extra
 	// fields.
 	inDefault bool
+	// choosing is set while a union tries its branches. loss is then the worst so far in the current branch.
+	choosing bool
+	loss     loss
 }
 
 func expected(what any, v *jsontree.Value) *mismatch.Error {
@@ -125,6 +129,10 @@ func (e *encoder) float(n *node, v *jsontree.Value) *mismatch.Error {
 	if err != nil && !e.inDefault {
 		return mismatch.New("%.50s is too large for a %v", v.Text, n)
 	}
+	if e.choosing && !e.inDefault && v.Kind == jsontree.Number {
+		e.steps += lossSteps
+		e.loss = max(e.loss, lossOf(v.Text, number, n.kind))
+	}
 	if n.kind == kindFloat {
 		e.out = binary.LittleEndian.AppendUint32(e.out, math.Float32bits(float32(number)))
 	} else {
@@ -200,59 +208,4 @@ func (e *encoder) collection(n *node, v *jsontree.Value, depth int) *mismatch.Er
 	}
 	e.count(0)
 	return nil
-}
-
-// union takes the first branch that fits, among:
-//  1. the one that a wrapper names;
-//  2. those whose values are usually of v's kind;
-//  3. the others, for "NaN" or for a time as a number.
-func (e *encoder) union(n *node, v *jsontree.Value, depth int) *mismatch.Error {
-	var wrapperErr *mismatch.Error
-	if v.Kind == jsontree.Object && len(v.Children) == 1 && !e.inDefault {
-		if i, ok := n.index[v.Children[0].Key]; ok {
-			wrapperErr = e.branch(n, i, v.Children[0], depth)
-			if wrapperErr == nil {
-				return nil
-			}
-		}
-	}
-	var likely []*mismatch.Error
-	for _, wantUsual := range [...]bool{true, false} {
-		for i, branch := range n.branches {
-			if !e.spend(1, depth) {
-				return mismatch.New("%w", e.err)
-			}
-			usual := e.inDefault || branch.jsonKind() == v.Kind
-			if usual != wantUsual {
-				continue
-			}
-			err := e.branch(n, i, v, depth)
-			if err == nil {
-				return nil
-			}
-			if usual {
-				likely = append(likely, err)
-			}
-		}
-	}
-	switch {
-	case wrapperErr != nil:
-		return wrapperErr
-	case len(likely) == 0:
-		return expected(n, v)
-	case len(likely) == 1:
-		return likely[0]
-	}
-	return mismatch.New(`the value fits no branch of %.300v; write {"BRANCH": value} to learn why`, n)
-}
-
-// branch writes v as a branch of a union, or writes nothing.
-func (e *encoder) branch(union *node, i int, v *jsontree.Value, depth int) *mismatch.Error {
-	start := len(e.out)
-	e.count(i)
-	err := e.value(union.branches[i], v, depth)
-	if err != nil {
-		e.out = e.out[:start]
-	}
-	return err
 }

@@ -3,6 +3,7 @@ package avro
 import (
 	"encoding/binary"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/kalda/kalda/internal/registry/jsontree"
@@ -87,9 +88,17 @@ func (t *timeType) encode(e *encoder, n *node, v *jsontree.Value) *mismatch.Erro
 		instant = instant.AddDate(1970, 0, 0)
 	}
 	count := t.count(instant)
-	if !t.instant(count).Equal(instant) {
+	if !t.instant(count).Equal(instant) || finerThanNanoseconds(v.Text) {
 		return mismatch.New("a %s cannot hold %s exactly", t.name, v.Text)
 	}
 	e.out = binary.AppendVarint(e.out, count)
 	return nil
+}
+
+// finerThanNanoseconds reports whether a time has digits that time.Parse drops.
+func finerThanNanoseconds(text string) bool {
+	const nanosecondDigits = 9
+	fraction := text[strings.IndexAny(text, ".,")+1:]
+	zone := strings.TrimLeft(fraction, "0123456789")
+	return len(strings.TrimRight(strings.TrimSuffix(fraction, zone), "0")) > nanosecondDigits
 }
