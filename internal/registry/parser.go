@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"sync"
 
@@ -59,7 +60,7 @@ func (c *schemaCache) parse(from subjects.Source) (schema.Schema, error) {
 	}
 	parsed, err := parse.Schema(cmp.Or(schema.Type(from.Type), schema.Avro), source)
 	if err != nil {
-		return nil, subjects.InvalidSchema.Errorf("Invalid schema: %v", err)
+		return nil, err
 	}
 	c.add(key, cachedSchema{parsed, entryBytes + size*bytesPerByte})
 	return parsed, nil
@@ -100,6 +101,61 @@ func (p parser) Print(source subjects.Source, normalize bool) (string, error) {
 	return p.render(source, schema.Schema.Canonical)
 }
 
+// Structure implements subjects.Parser.
+func (p parser) Structure(source subjects.Source) (string, error) {
+	return p.render(source, func(s schema.Schema) string {
+		if structured, ok := s.(schema.Structured); ok {
+			return structured.Structure()
+		}
+		return s.Canonical()
+	})
+}
+
+// Violations implements subjects.Parser.
+func (p parser) Violations(source subjects.Source) ([]subjects.Violation, error) {
+	if err := p.cache.checks.acquire(p.ctx, p.from); err != nil {
+		return nil, err
+	}
+	defer p.cache.checks.release(p.from)
+	source.Stored = false
+	_, err := p.cache.parse(source)
+	if err == nil {
+		return nil, nil
+	}
+	broken, ok := errors.AsType[schema.Violations](err)
+	if !ok {
+		broken = schema.Violations{{Rule: "valid", Err: err}}
+	}
+	if err := p.cache.checkUsable(source); err != nil {
+		broken = append(broken, schema.Violation{Rule: subjects.RuleUsable, Err: err})
+	}
+	violations := make([]subjects.Violation, len(broken))
+	for i, v := range broken {
+		violations[i] = subjects.Violation{Rule: v.Rule, Message: v.Err.Error()}
+	}
+	return violations, nil
+}
+
+// checkUsable checks that a schema, once it is stored, can be parsed again and compared.
+func (c *schemaCache) checkUsable(source subjects.Source) error {
+	source.Stored = true
+	sent, err := c.parse(source)
+	if err != nil {
+		return err
+	}
+	source.Text = sent.Canonical()
+	stored, err := c.parse(source)
+	if err != nil {
+		return err
+	}
+	_, err = stored.CheckReads(sent)
+	return err
+}
+
+func invalidSchema(cause error) error {
+	return subjects.InvalidSchema.Errorf("Invalid schema: %v", cause)
+}
+
 // serialize returns the descriptor of a Protobuf schema, in base64.
 func (p parser) serialize(source subjects.Source) (string, error) {
 	type protobuf interface{ Serialized() string }
@@ -113,7 +169,7 @@ func (p parser) render(source subjects.Source, form func(schema.Schema) string) 
 	defer p.cache.checks.release(p.from)
 	parsed, err := p.cache.parse(source)
 	if err != nil {
-		return "", err
+		return "", invalidSchema(err)
 	}
 	return form(parsed), nil
 }
@@ -127,7 +183,7 @@ func (p parser) CheckReads(reader, writer subjects.Source) ([]string, error) {
 	parsedReader, readerErr := p.cache.parse(reader)
 	parsedWriter, writerErr := p.cache.parse(writer)
 	if err := cmp.Or(readerErr, writerErr); err != nil {
-		return nil, err
+		return nil, invalidSchema(err)
 	}
 	reasons, err := parsedReader.CheckReads(parsedWriter)
 	if err != nil {

@@ -22,6 +22,8 @@ type Request struct {
 type candidate struct {
 	Request
 	source Source // with the text as it was sent
+	// unparsed is the parser's error, if any. Such a candidate can still be found by its bytes.
+	unparsed error
 }
 
 // validate checks what needs no parser.
@@ -62,21 +64,8 @@ func (s *State) parse(p Parser, r Request) (c *candidate, err error) {
 	if r.Normalize {
 		c.References = sortedReferences(c.References)
 	}
-	c.Text, err = p.Print(c.source, r.Normalize)
-	return c, err
-}
-
-// checkNew applies the rules that hold only for a schema that is not stored yet.
-func (s *State) checkNew(p Parser, c *candidate) error {
-	for _, ref := range c.References {
-		if _, err := s.referenced(c.Subject, ref, false); err != nil {
-			return err
-		}
-	}
-	strict := c.source
-	strict.Stored = false
-	_, err := p.Print(strict, false)
-	return err
+	c.Text, c.unparsed = p.Print(c.source, r.Normalize)
+	return c, nil
 }
 
 func sortedReferences(references []schemalog.Reference) []schemalog.Reference {
@@ -103,40 +92,112 @@ func (s *State) Lookup(p Parser, r Request, withDeleted bool) (*Version, error) 
 	return v, err
 }
 
-// find returns the newest of the versions that has the candidate's schema, or nil. If no stored text is the
-// same, it prints them again, because they may come from another registry's printer.
+// find returns the version that has the candidate's schema, or nil. A subject may hold equal schemas under
+// several ids, and a client must keep the id that it has. So the closest match wins, and then the newest:
+//
+//  1. the bytes that were sent, which needs no parser;
+//  2. the text that would be stored, which comes first if the client asks for normalization;
+//  3. that text after printing the stored one again, since it may come from another registry's printer;
+//  4. the parsed structure.
 func (s *State) find(p Parser, c *candidate, versions []*Version) (*Version, error) {
-	var others []*Version
+	var related, sameReferences []*Version
 	for _, v := range slices.Backward(versions) {
-		if !c.matchesApartFromText(v) {
+		if !c.matchesAttributes(v) {
 			continue
 		}
-		if v.Text == c.Text || v.Text == c.source.Text {
-			return v, nil
+		related = append(related, v)
+		if c.matchesReferences(v) {
+			sameReferences = append(sameReferences, v)
 		}
-		others = append(others, v)
 	}
-	for _, v := range others {
-		source := c.source // The references are the same.
-		source.Text = v.Text
-		text, err := p.Print(source, c.Normalize)
+	for _, text := range c.texts() {
+		if i := slices.IndexFunc(sameReferences, func(v *Version) bool { return v.Text == text }); i >= 0 {
+			return sameReferences[i], nil
+		}
+	}
+	if c.unparsed != nil {
+		return nil, c.unparsed
+	}
+	reprint := func(source Source) (string, error) { return p.Print(source, c.Normalize) }
+	if v, err := s.findByForm(sameReferences, reprint, c.Text); v != nil || err != nil {
+		return v, err
+	}
+	return s.findByStructure(p, c, related)
+}
+
+// texts returns the candidate's texts in the order in which find tries them.
+func (c *candidate) texts() []string {
+	switch {
+	case c.unparsed != nil:
+		return []string{c.source.Text}
+	case c.Normalize:
+		return []string{c.Text, c.source.Text}
+	}
+	return []string{c.source.Text, c.Text}
+}
+
+// findByStructure wants the same references in any order, because a client that names other ones means to
+// change them. An Avro schema may also come without any: a generated class has them written out.
+func (s *State) findByStructure(p Parser, c *candidate, versions []*Version) (*Version, error) {
+	if writtenOut := c.Type == "" && len(c.References) == 0; !writtenOut {
+		references := sortedReferences(c.References)
+		versions = slices.DeleteFunc(versions, func(v *Version) bool {
+			return !slices.Equal(sortedReferences(v.References), references)
+		})
+	}
+	if len(versions) == 0 {
+		return nil, nil
+	}
+	structure, err := p.Structure(c.source)
+	if err != nil {
+		return nil, err
+	}
+	return s.findByForm(versions, p.Structure, structure)
+}
+
+// findByForm returns the first version whose form is the wanted one. It skips those that cannot be parsed.
+func (s *State) findByForm(
+	versions []*Version, form func(Source) (string, error), want string,
+) (*Version, error) {
+	for _, v := range versions {
+		source, err := s.SourceOf(v)
+		if err != nil {
+			continue
+		}
+		text, err := form(source)
 		if refusal, ok := errors.AsType[*Error](err); ok && refusal.Code == Timeout {
 			return nil, err
 		}
-		if err == nil && text == c.Text {
+		if err == nil && text == want {
 			return v, nil
 		}
 	}
 	return nil, nil
 }
 
-// matchesApartFromText ignores the metadata or the rule set if the request has none, as a serializer's has.
-func (c *candidate) matchesApartFromText(v *Version) bool {
-	matches := func(sent, stored []byte) bool { return sent == nil || bytes.Equal(sent, stored) }
-	references := v.References
-	if c.Normalize {
-		references = sortedReferences(references)
+// sameInContext returns a version of any subject in the candidate's context that has its body, or nil.
+func (s *State) sameInContext(c *candidate) *Version {
+	body := c.Body
+	for _, text := range c.texts() {
+		body.Text = text
+		for v := range s.WithGUID(body.Digest()) {
+			if contextOf(v.Subject) == contextOf(c.Subject) && v.Equal(&body) {
+				return v
+			}
+		}
 	}
-	return c.Type == v.Type && slices.Equal(c.References, references) &&
-		matches(c.Metadata, v.Metadata) && matches(c.RuleSet, v.RuleSet)
+	return nil
+}
+
+// matchesAttributes ignores the metadata or the rule set if the request has none, as a serializer's has.
+func (c *candidate) matchesAttributes(v *Version) bool {
+	matches := func(sent, stored []byte) bool { return sent == nil || bytes.Equal(sent, stored) }
+	return c.Type == v.Type && matches(c.Metadata, v.Metadata) && matches(c.RuleSet, v.RuleSet)
+}
+
+func (c *candidate) matchesReferences(v *Version) bool {
+	if c.Normalize {
+		return slices.Equal(c.References, sortedReferences(v.References))
+	}
+	return slices.Equal(c.References, v.References)
 }

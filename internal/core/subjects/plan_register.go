@@ -75,17 +75,12 @@ func (c *candidate) inherit(previous *Version) {
 // identify returns the id and body for a candidate: those that its context already has, or else a new id.
 func (s *State) identify(p Parser, c *candidate) (Version, error) {
 	context := contextOf(c.Subject)
-	asSent := c.Body
-	asSent.Text = c.source.Text
-	for _, body := range []*schemalog.Body{&c.Body, &asSent} {
-		for v := range s.WithGUID(body.Digest()) {
-			if contextOf(v.Subject) == context && v.Equal(body) {
-				return *v, nil
-			}
-		}
+	if v := s.sameInContext(c); v != nil {
+		return *v, nil
 	}
 	deleted := slices.DeleteFunc(s.versionsOf(c.Subject, true), func(v *Version) bool {
-		return !v.Deleted || len(v.Metadata) != len(c.Metadata) || len(v.RuleSet) != len(c.RuleSet)
+		return !v.Deleted || len(v.References) != len(c.References) ||
+			len(v.Metadata) != len(c.Metadata) || len(v.RuleSet) != len(c.RuleSet)
 	})
 	v, err := s.find(p, c, deleted)
 	if v != nil {

@@ -39,9 +39,9 @@ func (p *parser) checkDefaults() {
 				continue
 			}
 			if work.err != nil {
-				p.failf(f.defaultValue, "the default of field %q: %w", f.name, work.err)
+				p.violatef(RuleDefault, f.defaultValue, "the default of field %q: %w", f.name, work.err)
 			} else {
-				p.failf(f.defaultValue, "the default of field %q is not a valid %.500v", f.name, f.typ)
+				p.violatef(RuleDefault, f.defaultValue, "the default of field %q is not a valid %.500v", f.name, f.typ)
 			}
 			return
 		}

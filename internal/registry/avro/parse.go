@@ -16,6 +16,14 @@ const (
 	maxFixedSize  = math.MaxInt32 - 8 // Java's largest array
 )
 
+// The rules for new schemas. Confluent's registry has accepted violations of each in some release or setting.
+const (
+	RuleName      = "name"      // the names of types, fields and symbols are identifiers
+	RuleNamespace = "namespace" // so are the parts of a namespace
+	RuleDefault   = "default"   // a field's default is a value of its type
+	RuleReference = "reference" // types refer to each other in ways that Avro 1.12 resolves
+)
+
 // scope is what a schema and its imports share.
 type scope struct {
 	types     map[string]*node // by full name
@@ -25,16 +33,26 @@ type scope struct {
 // parser reads one text. It keeps its first error, and makes harmless nodes from then on.
 type parser struct {
 	*scope
-	text     string
-	lenient  bool // names and defaults are not validated
-	imported bool
-	nodes    []*node
-	err      error
+	text       string
+	lenient    bool // the rules for new schemas do not apply
+	imported   bool
+	nodes      []*node
+	err        error
+	violations schema.Violations
 }
 
 func (p *parser) failf(at *jsontree.Value, format string, args ...any) {
 	if p.err == nil {
 		p.err = jsontree.ErrorAt(p.text, at.Offset, format, args...)
+	}
+}
+
+// violatef notes that a rule for new schemas is broken. Parsing goes on, to find the other broken rules.
+func (p *parser) violatef(rule string, at *jsontree.Value, format string, args ...any) {
+	noted := slices.ContainsFunc(p.violations, func(v schema.Violation) bool { return v.Rule == rule })
+	if !p.lenient && !noted {
+		err := jsontree.ErrorAt(p.text, at.Offset, format, args...)
+		p.violations = append(p.violations, schema.Violation{Rule: rule, Err: err})
 	}
 }
 
@@ -49,6 +67,9 @@ func (p *parser) document() (*node, error) {
 	}
 	if p.err == nil && !p.lenient {
 		p.checkDefaults()
+	}
+	if p.err == nil && len(p.violations) > 0 {
+		return nil, p.violations
 	}
 	return root, p.err
 }
@@ -86,8 +107,8 @@ func (p *parser) parseType(v *jsontree.Value, namespace string) *node {
 	if k, ok := primitive(typeName.Text); ok {
 		return &node{kind: k, source: v, logical: parseLogicalType(v, k, 0)}
 	}
-	if strings.HasPrefix(typeName.Text, ".") && !p.lenient {
-		p.failf(typeName, "a reference to a type cannot start with a dot")
+	if strings.HasPrefix(typeName.Text, ".") {
+		p.violatef(RuleReference, typeName, "a reference to a type cannot start with a dot")
 	}
 	wanted := p.qualify(typeName, namespace)
 	if n := cmp.Or(p.types[wanted.full], p.types[typeName.Text]); n != nil {
@@ -155,10 +176,10 @@ func (p *parser) checkLength(at *jsontree.Value, text string) {
 	}
 }
 
-func (p *parser) checkIdentifier(at *jsontree.Value, text string) {
+func (p *parser) checkIdentifier(rule string, at *jsontree.Value, text string) {
 	p.checkLength(at, text)
-	if !p.lenient && !isIdentifier(text) {
-		p.failf(at, "invalid name %q: use letters, digits and '_', and no digit first", text)
+	if !isIdentifier(text) {
+		p.violatef(rule, at, "invalid name %q: use letters, digits and '_', and no digit first", text)
 	}
 }
 
@@ -170,15 +191,18 @@ func (p *parser) parseNamed(k kind, v *jsontree.Value, namespace string) *node {
 	n := p.newNode(k, v)
 	written := p.require(v, "name", jsontree.String)
 	n.name = p.qualify(written, namespace)
-	for part := range strings.SplitSeq(n.name.full, ".") {
-		p.checkIdentifier(written, part)
+	if n.name.namespace != "" {
+		for part := range strings.SplitSeq(n.name.namespace, ".") {
+			p.checkIdentifier(RuleNamespace, written, part)
+		}
 	}
+	p.checkIdentifier(RuleName, written, n.name.short)
 	if _, taken := primitive(n.name.full); taken {
 		p.failf(written, "%q is the name of a primitive type", n.name.full)
 	}
 	for _, written := range p.aliases(v) {
 		alias := p.qualify(written, n.name.namespace)
-		p.checkIdentifier(written, alias.short)
+		p.checkIdentifier(RuleName, written, alias.short)
 		n.aliases = append(n.aliases, alias)
 	}
 	n.aliases = distinct(n.aliases)
@@ -237,7 +261,7 @@ func (p *parser) define(n *node) *node {
 	}
 	for _, f := range earlier.fields {
 		if p.err == nil && !p.lenient && usesUnresolved(f.typ) { // Java does not find such definitions equal.
-			p.failf(n.source, "%q is defined already: refer to it by its name", n.name.full)
+			p.violatef(RuleReference, n.source, "%q is defined already: refer to it by its name", n.name.full)
 		}
 	}
 	return earlier
@@ -262,7 +286,7 @@ func (p *parser) parseRecord(v *jsontree.Value, namespace string) *node {
 
 func (p *parser) parseField(v *jsontree.Value, namespace string) *field {
 	written := p.require(v, "name", jsontree.String)
-	p.checkIdentifier(written, written.Text)
+	p.checkIdentifier(RuleName, written, written.Text)
 	f := &field{name: written.Text, source: v, typ: p.requireType(v, "type", namespace)}
 	f.jsonKey = append(jsontree.AppendString(nil, []byte(f.name)), ':')
 	f.defaultValue = parseDefault(f)
@@ -285,7 +309,7 @@ func (p *parser) parseField(v *jsontree.Value, namespace string) *field {
 func (p *parser) parseEnum(v *jsontree.Value, namespace string) *node {
 	n := p.parseNamed(kindEnum, v, namespace)
 	for _, symbol := range p.requireStrings(v, "symbols") {
-		p.checkIdentifier(symbol, symbol.Text)
+		p.checkIdentifier(RuleName, symbol, symbol.Text)
 		p.addToIndex(n, symbol, symbol.Text)
 		n.symbols = append(n.symbols, symbol.Text)
 	}
@@ -332,7 +356,8 @@ func (p *parser) resolve(n *node) *node {
 		return n
 	}
 	target := p.types[n.name.full]
-	if target == nil && p.lenient {
+	if target == nil {
+		p.violatef(RuleReference, n.source, "unknown type %q", n.name.full)
 		target = p.types[n.source.Text] // This is how Java prints a type that has no namespace.
 	}
 	if target == nil {

@@ -15,6 +15,7 @@ type form uint8
 const (
 	canonicalForm  form = iota // Java's Schema.toString; not the specification's Parsing Canonical Form
 	normalizedForm             // with full names, the name first, and sorted properties and aliases
+	structuralForm             // normalized, with imported types written out, and with "record" for "error"
 	essentialForm              // only what two definitions of one name must agree on
 )
 
@@ -28,6 +29,7 @@ var (
 
 func (s *parsed) Canonical() string  { return printType(s.root, canonicalForm) }
 func (s *parsed) Normalized() string { return printType(s.root, normalizedForm) }
+func (s *parsed) Structure() string  { return printType(s.root, structuralForm) }
 
 type printer struct {
 	out     []byte
@@ -90,7 +92,7 @@ func (p *printer) typ(n *node, namespace string) {
 		printList(p, n.branches, func(branch *node) { p.typ(branch, namespace) })
 	case !n.isNamed():
 		p.unnamed(n, namespace)
-	case n.imported || p.defined[n] || p.form == essentialForm:
+	case n.imported && p.form != structuralForm || p.defined[n] || p.form == essentialForm:
 		p.quoted(p.spell(n.name, namespace))
 	default:
 		p.definition(n, namespace)
@@ -143,6 +145,9 @@ func (p *printer) definition(n *node, namespace string) {
 
 func (p *printer) typeAndName(n *node, namespace string) {
 	keyword := n.source.Get("type").Text // A record may be an "error".
+	if p.form == structuralForm {
+		keyword = kindNames[n.kind]
+	}
 	needsNamespace := n.name.namespace != namespace
 	if p.form == canonicalForm {
 		p.member("type", keyword)
@@ -186,7 +191,7 @@ func (p *printer) aliases(aliases []string) {
 	if len(aliases) == 0 || p.form == essentialForm {
 		return
 	}
-	if p.form == normalizedForm {
+	if p.form != canonicalForm {
 		aliases = slices.Sorted(slices.Values(aliases))
 	}
 	p.key("aliases")

@@ -17,6 +17,19 @@ const (
 // ErrLimit is wrapped by the errors for a schema or value that is too large, too deep or too costly.
 var ErrLimit = errors.New("limit exceeded")
 
+// Violation is the first place at which a schema breaks a rule that holds only for new schemas.
+type Violation struct {
+	Rule string
+	Err  error
+}
+
+// Violations is the error for a schema that would be accepted if it were stored. It is not empty, and has
+// each rule once. A parser need not use it; the registry then treats all its checks as one rule.
+type Violations []Violation
+
+func (v Violations) Error() string { return v[0].Err.Error() }
+func (v Violations) Unwrap() error { return v[0].Err }
+
 // Source is the text of a schema, with the texts that it refers to.
 type Source struct {
 	Text string
@@ -37,7 +50,7 @@ type Import struct {
 
 // Schema is a parsed schema. It is safe for concurrent use.
 type Schema interface {
-	// Canonical returns the text that the registry stores and compares.
+	// Canonical returns the text that the registry stores.
 	Canonical() string
 	// Normalized returns the text that takes its place when a request or a setting asks for normalization.
 	Normalized() string
@@ -50,4 +63,11 @@ type Schema interface {
 	// Encode appends the payload for a JSON value to dst. It accepts whatever Decode returns. For Protobuf,
 	// message names the type, and is empty for the first one in the file.
 	Encode(dst, value []byte, message string) ([]byte, error)
+}
+
+// Structured is a Schema whose canonical text can differ from that of an equal one.
+type Structured interface {
+	// Structure returns a text that exactly the equal schemas share. It includes the types that the schema
+	// takes from its references, and is never stored.
+	Structure() string
 }
