@@ -49,6 +49,11 @@ func TestBoundsAndCrossSiteRequests(t *testing.T) {
 		r.want(1, "PUT /config \ufeff{}", "200")
 		r.want(1, register("a", strings.Repeat("A", 1<<20)), "422 *42209")
 		r.want(1, register("a", strings.Repeat("A", 4<<20)), "422 *42209")
+		for _, route := range []string{"POST /subjects/a/versions", "POST /subjects/a", "PUT /config"} {
+			r.want(1, route+` {"metadata":{"rows":[`+strings.Repeat(`{"a":1},`, 20_000)+`1]}}`, "422 *JSON values")
+			r.want(1, route+` {"references":[`+strings.Repeat(`{},`, 20_000)+`{}]}`, "422 *JSON values")
+			r.want(1, route+` {"ruleSet":`+strings.Repeat(`[`, 101), "422 *levels")
+		}
 		r.want(1, "GET /subjects", "200 []")
 		// With its escapes, this record is larger than max.message.bytes.
 		large := strconv.Quote(`{"type":"int","note":"` + strings.Repeat(`\"`, 300_000) + `"}`)
@@ -96,6 +101,7 @@ func TestLoginsAndACLs(t *testing.T) {
 			"GET /subjects/orders-key/versions/1", "GET /config/secret-value", register("secret-value", "Secret"),
 			"DELETE /subjects/orders-value", "DELETE /subjects/orders-value/versions/1", "DELETE /config", "DELETE /mode",
 			`PUT /config/orders-value {"compatibility":"NONE"}`, `PUT /mode {"mode":"READONLY"}`,
+			`POST /subjects/orders-value/versions?force=true {"schema":"\"int\""}`,
 			`POST /subjects/orders/versions {"id":9,"schema":"1"}`,
 			`POST /subjects/orders-value {"schema":"1","references":[{"name":"S","subject":"secret-value","version":1}]}`,
 		} {

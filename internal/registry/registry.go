@@ -25,6 +25,10 @@ const (
 	maxBodyBytes   = 4 << 20
 	smallBodyBytes = 32 << 10
 	maxLargeBodies = 4 // in memory at once
+
+	// A decoded value takes up to 400 bytes, and each level a frame of the stack. A schema's text is one value.
+	maxBodyValues = 1 << 15
+	maxBodyDepth  = 100
 )
 
 // Registry is a node's schema registry. It is safe for concurrent use.

@@ -105,16 +105,25 @@ func (q *request) decodeBody(into any) error {
 			return err
 		}
 		q.hasLargeBody = true
+		body.Grow(int(min(max(q.http.ContentLength, 0), maxBodyBytes)))
 		_, err = io.CopyN(&body, q.http.Body, maxBodyBytes-smallBodyBytes+1)
 	}
 	if err == nil {
 		return subjects.TooLarge.Errorf("The request has more than %d bytes", maxBodyBytes)
 	}
-	if errors.Is(err, io.EOF) {
-		const byteOrderMark = "\ufeff" // Editors on Windows may start a file with it.
-		err = json.Unmarshal(bytes.TrimPrefix(body.Bytes(), []byte(byteOrderMark)), into)
+	if !errors.Is(err, io.EOF) {
+		return subjects.BadRequest.Errorf("Cannot read the request's body: %v", err)
 	}
-	if err != nil {
+	return decodeJSON(body.Bytes(), into)
+}
+
+func decodeJSON(body []byte, into any) error {
+	values, depth := schemalog.Measure(body)
+	if values > maxBodyValues || depth > maxBodyDepth {
+		return subjects.TooLarge.Errorf("The request has more than %d JSON values or %d levels", maxBodyValues, maxBodyDepth)
+	}
+	const byteOrderMark = "\ufeff" // Editors on Windows may start a file with it.
+	if err := json.Unmarshal(bytes.TrimPrefix(body, []byte(byteOrderMark)), into); err != nil {
 		return subjects.BadRequest.Errorf("Cannot read the request's body: %v", err)
 	}
 	return nil

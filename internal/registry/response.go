@@ -4,16 +4,22 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"slices"
 
 	"github.com/kalda/kalda/internal/core/subjects"
 	"github.com/kalda/kalda/internal/format/schemalog"
 )
 
 type (
-	object      = map[string]any
-	bareText    string              // is sent as it is
-	versionList []*subjects.Version // is encoded one by one, because it may hold the whole registry
+	object   = map[string]any
+	bareText string // is sent as it is
 )
+
+// versionList is encoded one by one, because it may hold the whole registry.
+type versionList struct {
+	versions []*subjects.Version
+	aliases  map[string][]string // by subject
+}
 
 // schemaAnswer is a version as the API shows it.
 type schemaAnswer struct {
@@ -22,18 +28,29 @@ type schemaAnswer struct {
 	ID      int32  `json:"id,omitempty"`
 	GUID    string `json:"guid"`
 	schemalog.Body
-	Deleted bool `json:"deleted,omitempty"`
+	Deleted bool     `json:"deleted,omitempty"`
+	Aliases []string `json:"aliases,omitempty"`
+	MaxID   int32    `json:"maxId,omitempty"`
 }
 
 func newSchemaAnswer(v *subjects.Version) *schemaAnswer {
-	return &schemaAnswer{v.Subject, v.Version, v.ID, v.GUID().String(), v.Body, v.Deleted}
+	return &schemaAnswer{
+		Subject: v.Subject, Version: v.Version, ID: v.ID, GUID: v.GUID().String(), Body: v.Body, Deleted: v.Deleted,
+	}
 }
 
 // show returns a version in the format that the request asks for.
 func (q *request) show(s *subjects.State, v *subjects.Version) (*schemaAnswer, error) {
 	answer := newSchemaAnswer(v)
-	if v.Type != "PROTOBUF" || q.query.Get("format") != "serialized" {
-		return answer, nil
+	if q.query.Get("referenceFormat") == "qualified" {
+		answer.References = slices.Clone(v.References)
+		for i, ref := range v.References {
+			answer.References[i].Subject = subjects.Sibling(v.Subject, ref.Subject)
+		}
+	}
+	format := q.query.Get("format")
+	if v.Type != "PROTOBUF" || format != "serialized" {
+		return answer, checkFormat(format, v)
 	}
 	source, err := s.SourceOf(v)
 	if err == nil {
@@ -65,11 +82,13 @@ func writeAnswer(w http.ResponseWriter, answer any) {
 		_, _ = io.WriteString(w, string(answer))
 	case versionList:
 		_, _ = io.WriteString(w, "[")
-		for i, v := range answer {
+		for i, v := range answer.versions {
 			if i > 0 {
 				_, _ = io.WriteString(w, ",")
 			}
-			if err := schemalog.Write(w, newSchemaAnswer(v)); err != nil {
+			item := newSchemaAnswer(v)
+			item.Aliases = answer.aliases[v.Subject]
+			if err := schemalog.Write(w, item); err != nil {
 				return
 			}
 		}

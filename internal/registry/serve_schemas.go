@@ -11,7 +11,11 @@ import (
 )
 
 func (q *request) getByID() (any, error) {
-	return q.readCurrent(func(s *subjects.State) (any, error) { return q.showBody(s, q.versionsOfID(s)) })
+	answer := func(s *subjects.State) (any, error) { return q.showBody(s, q.versionsOfID(s)) }
+	if q.flag("fetchMaxId") {
+		return q.read(answer)
+	}
+	return q.readCurrent(answer)
 }
 
 func (q *request) getByGUID() (any, error) {
@@ -57,6 +61,9 @@ func (q *request) showBody(s *subjects.State, versions iter.Seq[*subjects.Versio
 	}
 	answer, err := q.show(s, v)
 	*answer = schemaAnswer{GUID: answer.GUID, Body: answer.Body}
+	if q.flag("fetchMaxId") {
+		answer.MaxID = s.MaxID(v.Subject)
+	}
 	return answer, err
 }
 
@@ -88,32 +95,58 @@ func (q *request) listVersionsOfID() (any, error) {
 	})
 }
 
-// matching returns the listed versions whose subjects have the subjectPrefix. Without that parameter or a
-// context in the path, those of all contexts match.
-func (q *request) matching(s *subjects.State) []*subjects.Version {
+// subjectPrefix returns what a listing selects. Without that parameter or a context in the path, the subjects
+// of all contexts match.
+func (q *request) subjectPrefix() string {
 	prefix := q.query.Get("subjectPrefix")
 	if q.context != subjects.DefaultContext {
 		prefix = subjects.Qualify(q.context, strings.TrimPrefix(prefix, subjects.AnyContext))
 	} else if !q.query.Has("subjectPrefix") {
 		prefix = subjects.AnyContext
 	}
+	return prefix
+}
+
+// matching returns the listed versions whose subjects have the subjectPrefix, or are keys of aliases.
+func (q *request) matching(s *subjects.State, aliases map[string][]string) []*subjects.Version {
+	prefix := q.subjectPrefix()
 	return slices.DeleteFunc(q.listed(s.All()), func(v *subjects.Version) bool {
-		return !subjects.HasPrefix(v.Subject, prefix)
+		return !subjects.HasPrefix(v.Subject, prefix) && aliases[v.Subject] == nil
 	})
 }
 
+// matchingAliases returns, by subject, the aliases that the request asks for and the user may see.
+func (q *request) matchingAliases(s *subjects.State) map[string][]string {
+	if !q.flag("aliases") {
+		return nil
+	}
+	prefix, matching := q.subjectPrefix(), map[string][]string{}
+	for subject, aliases := range s.Aliases() {
+		for _, alias := range aliases {
+			if subjects.HasPrefix(alias, prefix) && MayRead(q.user, alias) {
+				matching[subject] = append(matching[subject], alias)
+			}
+		}
+	}
+	return matching
+}
+
 func (q *request) listSchemas() (any, error) {
+	ruleType := q.query.Get("ruleType")
 	return q.read(func(s *subjects.State) (any, error) {
-		list := slices.DeleteFunc(q.matching(s), func(v *subjects.Version) bool {
-			return q.flag("latestOnly") && v != s.Newest(v.Subject, q.flag("deleted"))
+		aliases := q.matchingAliases(s)
+		list := slices.DeleteFunc(q.matching(s, aliases), func(v *subjects.Version) bool {
+			isSuperseded := q.flag("latestOnly") && v != s.Newest(v.Subject, q.flag("deleted"))
+			lacksRule := ruleType != "" && !v.HasRule(ruleType)
+			return isSuperseded || lacksRule
 		})
-		return versionList(page(q, list)), nil
+		return versionList{page(q, list), aliases}, nil
 	})
 }
 
 func (q *request) listSubjects() (any, error) {
 	return q.read(func(s *subjects.State) (any, error) {
-		names := slices.DeleteFunc(subjectsOf(q.matching(s)), func(subject string) bool {
+		names := slices.DeleteFunc(subjectsOf(q.matching(s, nil)), func(subject string) bool {
 			return q.flag("deletedOnly") && s.Newest(subject, false) != nil
 		})
 		return page(q, names), nil
@@ -121,7 +154,12 @@ func (q *request) listSubjects() (any, error) {
 }
 
 func (q *request) listContexts() (any, error) {
-	return q.read(func(s *subjects.State) (any, error) { return page(q, s.Contexts()), nil })
+	return q.read(func(s *subjects.State) (any, error) {
+		contexts := slices.DeleteFunc(s.Contexts(), func(context string) bool {
+			return !strings.HasPrefix(context, q.query.Get("contextPrefix"))
+		})
+		return page(q, contexts), nil
+	})
 }
 
 func subjectsOf(sorted []*subjects.Version) (names []string) {

@@ -97,6 +97,9 @@ func (q *request) deleteMode() (any, error) {
 		return nil, err
 	}
 	return q.write(func(s *subjects.State) (any, []schemalog.Record, error) {
+		if q.flag("recursive") && subjects.IsScope(q.subject) {
+			return object{"mode": s.Mode(q.subject)}, s.PlanDeleteModes(q.subject), nil
+		}
 		records, err := s.PlanDeleteMode(q.subject)
 		return object{"mode": s.Mode(q.subject)}, records, err
 	})

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/kalda/kalda/internal/core/acl"
@@ -8,19 +9,26 @@ import (
 	"github.com/kalda/kalda/internal/format/schemalog"
 )
 
+func (q *request) decodeSchema(into interface{ CheckSize() error }) error {
+	if err := q.decodeBody(into); err != nil {
+		return err
+	}
+	return into.CheckSize()
+}
+
 func (q *request) register() (any, error) {
-	var r subjects.Request
-	if err := q.decodeBody(&r); err != nil {
+	var r registration
+	if err := q.decodeSchema(&r); err != nil {
 		return nil, err
 	}
 	return q.write(func(s *subjects.State) (any, []schemalog.Record, error) {
-		if found, err := q.findImport(s, r, q.mayWrite); found != nil || err != nil {
+		if found, err := q.findImport(s, r.Request, q.mayWrite); found != nil || err != nil {
 			return found, nil, err
 		}
-		if err := q.authorizeSchema(s, acl.Write, &r); err != nil {
+		if err := q.authorizeSchema(s, acl.Write, &r.Request); err != nil {
 			return nil, nil, err
 		}
-		v, records, err := s.PlanRegister(q.parser(), r)
+		v, records, err := q.planRegister(s, r)
 		if err == nil && r.ID > 0 && len(records) > 0 { // An import takes ids that all subjects share.
 			err = q.authorizeOnCluster()
 		}
@@ -32,9 +40,27 @@ func (q *request) register() (any, error) {
 	})
 }
 
+func (q *request) planRegister(
+	s *subjects.State, r registration,
+) (*subjects.Version, []schemalog.Record, error) {
+	if err := r.checkTags(s.Newest(r.Subject, false)); err != nil {
+		return nil, nil, err
+	}
+	v, records, err := s.PlanRegister(q.parser(), r.Request)
+	refusal, refused := errors.AsType[*subjects.Error](err)
+	if !refused || refusal.Code != subjects.Incompatible || !q.flag("force") {
+		return v, records, err
+	}
+	// Overriding the level takes the same permission as changing it.
+	if err := q.authorize(acl.AlterConfigs, r.Subject); err != nil {
+		return nil, nil, err
+	}
+	return s.PlanForcedRegister(q.parser(), r.Request)
+}
+
 func (q *request) lookUp() (any, error) {
 	var r subjects.Request
-	if err := q.decodeBody(&r); err != nil {
+	if err := q.decodeSchema(&r); err != nil {
 		return nil, err
 	}
 	return q.read(func(s *subjects.State) (any, error) {
@@ -55,7 +81,7 @@ func (q *request) lookUp() (any, error) {
 func (q *request) checkCompatibility() (any, error) {
 	var r subjects.Request
 	var number int32
-	err := q.decodeBody(&r)
+	err := q.decodeSchema(&r)
 	if err == nil && q.arg != "" {
 		number, err = q.versionNumber()
 	}
@@ -87,7 +113,13 @@ func (q *request) versions(s *subjects.State) ([]*subjects.Version, error) {
 func (q *request) listVersions() (any, error) {
 	return q.read(func(s *subjects.State) (any, error) {
 		versions, err := q.versions(s)
-		return page(q, numbersOf(versions)), err
+		numbers := numbersOf(versions)
+		for i, v := range versions {
+			if v.Deleted && q.flag("deletedAsNegative") {
+				numbers[i] = -v.Version
+			}
+		}
+		return page(q, numbers), err
 	})
 }
 

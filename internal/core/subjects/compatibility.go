@@ -43,7 +43,12 @@ func (s *State) Check(p Parser, r Request, number int32) ([]string, error) {
 	if err := s.checkNew(p, c); err != nil {
 		return nil, err
 	}
-	c.inherit(s.Newest(r.Subject, false))
+	if err := s.applyConfig(c); err != nil {
+		return nil, err
+	}
+	if err := s.inherit(c, r.Metadata); err != nil {
+		return nil, err
+	}
 	return s.incompatibilities(p, c, versions)
 }
 
@@ -60,6 +65,9 @@ func (s *State) incompatibilities(p Parser, c *candidate, versions []*Version) (
 			continue
 		}
 		reasons, err := s.compare(p, l, c.source, v)
+		if len(reasons) > 0 && c.Type == "JSON" && config.Text(fieldPolicy) == policyLenient {
+			reasons = append(reasons, "Kalda does not support compatibilityPolicy=LENIENT, and has applied STRICT")
+		}
 		if err != nil || len(reasons) > 0 || !l.transitive {
 			return reasons, err
 		}

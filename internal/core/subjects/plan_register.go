@@ -9,8 +9,26 @@ import (
 	"github.com/kalda/kalda/internal/format/schemalog"
 )
 
+// CheckSize refuses a request that is too large to store. Call it first: giving metadata and rules their
+// canonical form takes many times their size.
+func (r *Request) CheckSize() error {
+	if len(r.Text)+len(r.Metadata)+len(r.RuleSet) > maxSchemaBytes || len(r.References) > maxImports {
+		return TooLarge.Errorf("The schema has more than %d bytes or %d references", maxSchemaBytes, maxImports)
+	}
+	return nil
+}
+
 // PlanRegister returns the subject's version for a schema, and the records that add it unless it exists.
 func (s *State) PlanRegister(p Parser, r Request) (*Version, []schemalog.Record, error) {
+	return s.planRegister(p, r, s.versionsOf(r.Subject, false))
+}
+
+// PlanForcedRegister is PlanRegister without the check of compatibility.
+func (s *State) PlanForcedRegister(p Parser, r Request) (*Version, []schemalog.Record, error) {
+	return s.planRegister(p, r, nil)
+}
+
+func (s *State) planRegister(p Parser, r Request, mustFit []*Version) (*Version, []schemalog.Record, error) {
 	if IsScope(r.Subject) {
 		return nil, nil, InvalidSubject.Errorf("The subject '%s' has no name.", r.Subject)
 	}
@@ -24,6 +42,9 @@ func (s *State) PlanRegister(p Parser, r Request) (*Version, []schemalog.Record,
 		r.Type, r.Text, r.References = newest.Type, newest.Text, newest.References
 	}
 	c, err := s.parse(p, r)
+	if err == nil && !importing {
+		err = s.applyConfig(c)
+	}
 	if err != nil {
 		return nil, nil, err
 	}
@@ -41,14 +62,11 @@ func (s *State) PlanRegister(p Parser, r Request) (*Version, []schemalog.Record,
 	if err := cmp.Or(s.checkWritable(r.Subject), s.checkNew(p, c)); err != nil {
 		return nil, nil, err
 	}
-	c.inherit(newest)
-	reasons, err := s.incompatibilities(p, c, live)
-	if err != nil {
+	if err := s.inherit(c, r.Metadata); err != nil {
 		return nil, nil, err
 	}
-	if len(reasons) > 0 {
-		return nil, nil, Incompatible.Errorf("Schema being registered is incompatible with an earlier schema for subject %q at level %s: %s",
-			r.Subject, s.Config(r.Subject).Text(fieldLevel), strings.Join(reasons, "; "))
+	if err := s.checkCompatible(p, c, mustFit); err != nil {
+		return nil, nil, err
 	}
 	v, err := s.identify(p, c)
 	if err != nil {
@@ -61,15 +79,13 @@ func (s *State) PlanRegister(p Parser, r Request) (*Version, []schemalog.Record,
 	return s.planAdd(&v)
 }
 
-// inherit keeps the previous version's metadata and rules unless the request replaces them. Otherwise a
-// serializer that registers a new field would switch off the rules, such as those that encrypt.
-func (c *candidate) inherit(previous *Version) {
-	if previous != nil && c.Metadata == nil {
-		c.Metadata = previous.Metadata
+func (s *State) checkCompatible(p Parser, c *candidate, live []*Version) error {
+	reasons, err := s.incompatibilities(p, c, live)
+	if err != nil || len(reasons) == 0 {
+		return err
 	}
-	if previous != nil && c.RuleSet == nil {
-		c.RuleSet = previous.RuleSet
-	}
+	return Incompatible.Errorf("Schema being registered is incompatible with an earlier schema for subject %q at level %s: %s",
+		c.Subject, s.Config(c.Subject).Text(fieldLevel), strings.Join(reasons, "; "))
 }
 
 // identify returns the id and body for a candidate: those that its context already has, or else a new id.

@@ -2,6 +2,7 @@ package subjects
 
 import (
 	"cmp"
+	"encoding/json"
 	"maps"
 	"slices"
 	"strings"
@@ -15,11 +16,19 @@ const (
 	modeReadOnlyOverride = "READONLY_OVERRIDE" // in a scope, it overrides the modes of the subjects
 	modeImport           = "IMPORT"
 
-	fieldLevel = "compatibilityLevel"
+	fieldLevel  = "compatibilityLevel"
+	fieldPolicy = "compatibilityPolicy"
+
+	policyStrict  = "STRICT"
+	policyLenient = "LENIENT"
+
+	// globalScope has the defaults of all contexts.
+	globalScope = ":.__GLOBAL:"
 )
 
 // scopesOf returns the names whose settings apply to a subject. Each overrides those before it.
-func scopesOf(subject string) []string { return []string{"", Sibling(subject, ""), subject} }
+// The empty name is the scope of the default context, and also the last resort of the others.
+func scopesOf(subject string) []string { return []string{"", globalScope, Sibling(subject, ""), subject} }
 
 // Config returns the config that is in effect for a subject or scope.
 func (s *State) Config(subject string) schemalog.Settings {
@@ -85,31 +94,25 @@ func (s *State) checkWritable(subject string) error {
 	return nil
 }
 
-// PlanConfig changes the fields that a request names, and keeps the others.
+// PlanConfig changes the fields that a request names, and keeps the others. Null removes a field.
 func (s *State) PlanConfig(subject string, request schemalog.Settings) ([]schemalog.Record, error) {
 	if err := cmp.Or(checkSubject(subject), s.checkWritable(subject)); err != nil {
 		return nil, err
 	}
 	changes := schemalog.Settings{}
 	for _, name := range slices.Sorted(maps.Keys(request)) {
-		text := request.Text(name)
-		switch {
-		case string(request[name]) == "null":
-		case name == "compatibility" || name == fieldLevel:
-			level := strings.ToUpper(text)
-			if _, err := parseLevel(level); err != nil {
+		value := request[name]
+		if name == "compatibility" {
+			name = fieldLevel
+		}
+		if string(value) != "null" {
+			parsed, err := parseSetting(subject, name, value)
+			if err != nil {
 				return nil, err
 			}
-			changes[fieldLevel] = schemalog.Marshal(level)
-		case name == "alias" || name == "compatibilityGroup":
-			if err := checkSubject(Sibling(subject, text)); err != nil {
-				return nil, err
-			}
-			changes[name] = schemalog.Marshal(text)
-		case name == "normalize" && (text == "true" || text == "false"):
-			changes[name] = []byte(text)
-		case text != "false" && text != "STRICT": // These ask for what Kalda does anyway.
-			return nil, NotPermitted.Errorf("Kalda does not support the setting %.100s=%.100s", name, text)
+			changes[name] = parsed
+		} else if changes[name] == nil { // The level may have been set under its other name.
+			changes[name] = nil
 		}
 	}
 	old, _ := s.configs.Get(subject)
@@ -123,7 +126,7 @@ func (s *State) PlanMode(subject, mode string, force bool) ([]schemalog.Record, 
 	}
 	valid := []string{modeReadWrite, modeReadOnly, modeReadOnlyOverride, modeImport}
 	if !slices.Contains(valid, mode) {
-		return nil, InvalidMode.Errorf("Invalid mode. Valid values are %s.", strings.Join(valid, ", "))
+		return nil, InvalidMode.Errorf("Invalid mode %.100q. Valid values are %s.", mode, strings.Join(valid, ", "))
 	}
 	if mode == modeImport && s.Mode(subject) != modeImport && !force {
 		for v := range s.within(subject) {
@@ -141,6 +144,7 @@ func settingsRecord(keyType, subject string, old, changes schemalog.Settings) []
 	value := schemalog.Settings{}
 	maps.Copy(value, old)
 	maps.Copy(value, changes)
+	maps.DeleteFunc(value, func(_ string, field json.RawMessage) bool { return field == nil })
 	if subject != "" {
 		value["subject"] = schemalog.Marshal(subject)
 	}
@@ -165,4 +169,27 @@ func (s *State) PlanDeleteMode(subject string) ([]schemalog.Record, error) {
 		return nil, errNoSubject(subject)
 	}
 	return s.tombstones(schemalog.Key{Type: schemalog.TypeMode, Subject: subject}), nil
+}
+
+// PlanDeleteModes removes the mode of a scope, and those of the subjects in its context.
+func (s *State) PlanDeleteModes(scope string) (records []schemalog.Record) {
+	s.modes.Scan(func(subject string, _ schemalog.Settings) bool {
+		if contextOf(subject) == contextOf(scope) {
+			records = append(records, s.tombstones(schemalog.Key{Type: schemalog.TypeMode, Subject: subject})...)
+		}
+		return true
+	})
+	return records
+}
+
+// Aliases returns the sorted aliases of each subject that has any.
+func (s *State) Aliases() map[string][]string {
+	aliases := map[string][]string{}
+	s.configs.Scan(func(alias string, _ schemalog.Settings) bool {
+		if subject := s.Resolve(alias); subject != alias {
+			aliases[subject] = append(aliases[subject], alias)
+		}
+		return true
+	})
+	return aliases
 }

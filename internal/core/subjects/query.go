@@ -119,6 +119,12 @@ func (s *State) Contexts() []string {
 	return slices.Compact(contexts)
 }
 
+// MaxID returns the highest id that is taken in the context of a subject.
+func (s *State) MaxID(subject string) int32 {
+	id, _ := s.highestID.Get(contextOf(subject))
+	return id
+}
+
 // HasSchemasOf reports whether every id of another State names the same text in this one.
 func (s *State) HasSchemasOf(other *State) bool {
 	for v := range other.All() {

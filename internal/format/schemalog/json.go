@@ -38,11 +38,7 @@ func cutItem(text []byte) (item []byte, delimiter byte, rest []byte) {
 	for i, depth := 0, 0; i < len(text); i++ {
 		switch c := text[i]; {
 		case c == '"':
-			for i++; i < len(text) && text[i] != '"'; i++ {
-				if text[i] == '\\' {
-					i++
-				}
-			}
+			i = closingQuote(text, i)
 		case c == '{' || c == '[':
 			depth++
 		case depth > 0 && (c == '}' || c == ']'):
@@ -116,4 +112,36 @@ func dropNulls(value any) {
 			dropNulls(field)
 		}
 	}
+}
+
+// Measure returns how many values a JSON text has at most, and how deeply they nest. It allocates nothing, so
+// it can precede decoding, where a value of two bytes may take hundreds.
+func Measure(text []byte) (values, depth int) {
+	values = 1
+	for i, level := 0, 0; i < len(text); i++ {
+		switch text[i] {
+		case '"':
+			i = closingQuote(text, i)
+		case '{', '[':
+			values++
+			level++
+			depth = max(depth, level)
+		case '}', ']':
+			level--
+		case ',':
+			values++
+		}
+	}
+	return values, depth
+}
+
+// closingQuote returns where the string that opens at start ends, or a position beyond the text.
+func closingQuote(text []byte, start int) int {
+	i := start + 1
+	for ; i < len(text) && text[i] != '"'; i++ {
+		if text[i] == '\\' {
+			i++
+		}
+	}
+	return i
 }
