@@ -130,7 +130,17 @@ func TestChart(t *testing.T) {
 			t.Errorf("%s: got %v, want a refusal with %q", values, err, want)
 		}
 	}
+	hooks, err := render("--show-only=templates/hooks.yaml", "--set-json", passwordInVolume)
+	suite.Must(t, err)
+	mustContain(t, hooks, "mountPath: /mnt/tls", "mountPath: /mnt/key", "secretName: key-password")
+	if strings.Contains(hooks, "unrelated") {
+		t.Error("a hook mounts a volume that no TLS setting names")
+	}
 }
+
+const passwordInVolume = `tls.secret="tls",config={"ssl.key.password":"${dir:/mnt/key:password}"},` +
+	`pod.volumes=[{"name":"key","secret":{"secretName":"key-password"}},{"name":"unrelated","emptyDir":{}}],` +
+	`pod.volumeMounts=[{"name":"key","mountPath":"/mnt/key/"},{"name":"unrelated","mountPath":"/mnt/other"}]`
 
 // checkHook checks what quotas, admission policies and sidecar injectors look at. If they stop a hook, they
 // stop every upgrade.

@@ -1,6 +1,6 @@
 {{- /* The hooks compare the values with the live StatefulSet when they run. So they need no lookup, and work in a rollback. */}}
 {{- $v := .Values }}
-{{- /* A hook connects as the nodes do, so it needs their TLS settings, and the variables that those may name. */}}
+{{- /* A hook connects as the nodes do, so it needs their TLS settings, and the variables and files that those name. */}}
 {{- $tls := dict }}
 {{- range $key, $value := $v.config }}
   {{- if and (regexMatch `^(listener\.name\.internal\.)?ssl\.` $key) (not (kindIs "invalid" $value)) }}
@@ -10,6 +10,21 @@
 {{- $namesSecrets := contains "${" (toJson $tls) }}
 {{- if $namesSecrets }}
   {{- $tls = merge $tls (include "kalda.kafka.providers" . | fromYaml) }}
+{{- end }}
+{{- $mounts := list }}
+{{- $volumes := list }}
+{{- with $v.tls.secret }}
+  {{- $mounts = list (dict "name" "tls" "mountPath" "/mnt/tls" "readOnly" true) }}
+  {{- $volumes = list (dict "name" "tls" "secret" (dict "secretName" (toString .) "optional" true)) }}
+{{- end }}
+{{- range $volume := $v.pod.volumes }}
+  {{- range $v.pod.volumeMounts }}
+    {{- $folder := ternary (dir .mountPath) (clean .mountPath) (hasKey . "subPath") }}
+    {{- if and (eq .name $volume.name) (contains $folder (toJson $tls)) }}
+      {{- $mounts = append $mounts . }}
+      {{- $volumes = append $volumes $volume | uniq }}
+    {{- end }}
+  {{- end }}
 {{- end }}
 {{- range eq $v.server "kafka" | ternary (list "before-upgrade" "after-upgrade") (list "before-upgrade") }}
 ---
@@ -100,11 +115,8 @@ spec:
           {{- if and $namesSecrets $v.pod.env }}
           env: {{- toYaml $v.pod.env | nindent 12 }}
           {{- end }}
-      {{- with $v.tls.secret }}
-          volumeMounts:
-            - {name: tls, mountPath: /mnt/tls, readOnly: true}
-      volumes:
-        - name: tls
-          secret: {secretName: {{ quote . }}, optional: true}
+      {{- with $mounts }}
+          volumeMounts: {{- toYaml . | nindent 12 }}
+      volumes: {{- toYaml $volumes | nindent 8 }}
       {{- end }}
 {{- end }}
