@@ -62,7 +62,7 @@ func TestAlerts_SeriesExist(t *testing.T) {
 		"remote.log.storage.system.enable=true", "kalda.remote.storage.url=file://"+t.TempDir())
 	servers := slices.Concat(nodes, withTLS, startZooKeeper(t, 3))
 	// Without label lists, functions, ranges, operators and Prometheus' own "up", selectors remain.
-	syntax := regexp.MustCompile(`(\w+ by|\bon) \(.*?\)|\w+\(|\[\w+\]|\b(and|or|unless|up)\b`)
+	syntax := regexp.MustCompile(`(\w+ by|\bon) \(.*?\)|\w+\(|\[\w+\]|\b(and|or|unless)\b|\bup\b(\{.*?\})?`)
 	expressions := syntax.ReplaceAllString(strings.Join(findAll(t, rulesFile, `(?s)expr:(.*?)\n +for:`), " "), " ")
 	// A healthy cluster has no findings. A test of core/health checks their names.
 	expressions = regexp.MustCompile(`\{finding=.*?\}`).ReplaceAllString(expressions, "")
