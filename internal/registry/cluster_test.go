@@ -54,14 +54,31 @@ func TestMovedTopic(t *testing.T) {
 // The topic does not sync its records, so a power cut takes it back in time, as a restore would.
 func TestLogThatLostRecords(t *testing.T) {
 	runApart(t, func(r rig) {
+		r.configureTopic("flush.messages=1000")
+		r.Node(3).Stop()
 		r.want(2, register("a", "A"), "200")
 		r.Node(4).Stop()
 		r.Node(4).Start()
 		r.want(2, register("b", "B"), `200 *"id":2,`)
 		r.PowerOff(clustertest.LoseUnsynced, r.Node(4))
 		r.Node(4).Start()
-		r.want(2, register("c", "C"), `200 *"id":3,`)
-		r.want(2, "GET /subjects", `200 ["a","c"]`)
+		time.Sleep(15 * time.Second)
+		r.Node(2).Stop()
+		r.Node(3).Start() // It has never seen the id 2.
+		r.want(3, register("c", "C"), `200 *"id":100003,`)
+		r.want(3, "GET /subjects", `200 ["a","c"]`)
+		r.want(3, `PUT /mode/b {"mode":"IMPORT"}`, "200")
+		r.want(3, `POST /subjects/b/versions {"id":2,"schema":`+fixed("B")+"}", `200 *"id":2,`)
+		r.want(3, register(":.lost:d", "D"), `200 *"id":100003,`)
+	})
+}
+
+func TestATopicWithoutFlushSettingsSurvivesAPowerCut(t *testing.T) {
+	runApart(t, func(r rig) {
+		r.want(2, register("a", "A"), "200")
+		r.PowerOff(clustertest.LoseUnsynced, r.Node(2), r.Node(3), r.Node(4))
+		r.Start()
+		r.want(2, register("b", "B"), `200 *"id":2,`)
 	})
 }
 

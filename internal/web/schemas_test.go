@@ -97,6 +97,14 @@ func TestBuiltInRegistry(t *testing.T) {
 	c.Produce("large", 0, "\x00\x00\x00\x00\x06\x80\x80\x01"+strings.Repeat("\x00", 8193),
 		"\x00\x00\x00\x00\x07\x00"+strings.Repeat("\x0a\x00", 8192))
 	v.expect("/topics/large/records", `limit exceeded.*limit exceeded`)
+
+	salary := []sr.SchemaReference{{Name: "S", Subject: "payroll-value", Version: 1}}
+	_, err = client.CreateSchema(t.Context(), "t", sr.Schema{Schema: `["S"]`, References: salary})
+	check(t, err)
+	c.Produce("t", 0, "\x00\x00\x00\x00\x08\x00\x0e")
+	alice := visit(t, c.Node(2)).as("alice", "a")
+	alice.expect("/topics/t/records", `"salary":7`)
+	alice.expect("/schema?subject=payroll-value&version=1", `^200 .*salary`)
 }
 
 func TestOutsideRegistry(t *testing.T) {
@@ -107,6 +115,9 @@ func TestOutsideRegistry(t *testing.T) {
 		replies[byID], replies[byID+"/subjects"], replies[byID+"/versions"] = map[string]any{"schema": s[1]}, s[:1], []any{version}
 		replies[bySubject], replies[bySubject+"/1"], replies[bySubject+"/latest"] = []int{1}, version, version
 	}
+	replies["/schemas/ids/3/subjects"] = []string{"t-key"}
+	replies["/schemas/ids/3"] = json.RawMessage(`{"schema":"[\"P\"]","references":[{"name":"P","subject":"person","version":1}]}`)
+	replies["/subjects/person/versions/1"] = map[string]any{"subject": "person", "version": 1, "schema": personSchema}
 	var revoked atomic.Bool
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch user, password, _ := r.BasicAuth(); {
@@ -131,6 +142,8 @@ func TestOutsideRegistry(t *testing.T) {
 		prefix+"url="+server.URL, prefix+"username=console", prefix+"password=hunter2",
 		prefix+"ssl.truststore.location="+ca.TrustStore().Path, prefix+"ssl.keystore.location="+ca.Issue("console").Path)
 	checkDecoding(t, c)
+	c.Produce("t", 0, "\x00\x00\x00\x00\x03\x00\x02\x06Ida")
+	visit(t, c.Node(2)).as("alice", "a").expect("/topics/t/records", `"name":"Ida"`)
 
 	v := visit(t, c.Node(2)).as("node", "n")
 	v.expect("/brokers/2", prefix+"password hidden", "hunter2")

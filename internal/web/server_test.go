@@ -100,7 +100,7 @@ func TestConnectionsAreBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	late, err := net.Dial("tcp", addr) // in the backlog
+	late, err := net.Dial("tcp", addr)
 	if err != nil {
 		t.Fatal(err)
 	}

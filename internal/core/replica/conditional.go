@@ -10,7 +10,7 @@ import (
 
 // ConditionalAppend is one partition's part of a conditional append. What it does follows from the state that
 // it expects: an ordinary topic takes one client's batch, a mirroring one takes copied batches, and a sealed
-// one aborts its open transactions.
+// one aborts its open transactions. A sealed _schemas also takes a client's batch.
 type ConditionalAppend struct {
 	mirrortag.Condition
 	Expected mirrortag.Setting

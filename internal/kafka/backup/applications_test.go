@@ -33,10 +33,20 @@ func TestApplications_AreRestoredWithOneTopic(t *testing.T) {
 		other.restore(backup.RestoreOptions{Topics: only("t")}, 0)
 		other.mentions(other.notices, "SCRAM passwords of these users: ann")
 		to := appstest.On(r.t, other.Cluster)
-		other.equal(to.Schemas(), "1:t-value 2:u-value")
+		other.equal(to.Schemas(), "1:t-value 2:u-value reserved:100002")
 		other.equal(to.ShareOffsets(), "workers:1")
 		other.equal(to.Settings(), `group "workers"=read_committed, user "ann"=1`)
 		other.equal(other.restore(backup.RestoreOptions{}, 0).Unchanged, 2)
+	})
+}
+
+func TestApplications_ARestoredRegistrySkipsLaterIDs(t *testing.T) {
+	withApplications(t, func(r *rig, _ appstest.Site) {
+		other := r.another(appstest.ShareProperties...)
+		for range 2 {
+			other.restore(backup.RestoreOptions{}, 0)
+			other.equal(appstest.On(r.t, other.Cluster).Schemas(), "1:t-value 2:u-value reserved:100002")
+		}
 	})
 }
 
@@ -51,7 +61,7 @@ func TestApplications_AreRestoredToATime(t *testing.T) {
 		other := r.another(appstest.ShareProperties...)
 		other.restore(backup.RestoreOptions{Topics: only("t"), Until: until}, 0)
 		to := appstest.On(r.t, other.Cluster)
-		other.equal(to.Schemas(), "1:t-value 2:u-value 3:t-key")
+		other.equal(to.Schemas(), "1:t-value 2:u-value 3:t-key reserved:100003")
 		other.equal(to.ShareOffsets(), "later:0 workers:1")
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/kalda/kalda/internal/format/backupfile"
 	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/printable"
+	"github.com/kalda/kalda/internal/kafka/mirror/apps"
 	"github.com/kalda/kalda/internal/kafka/mirror/destination"
 	"github.com/kalda/kalda/internal/kafka/mirror/source"
 )
@@ -193,7 +194,14 @@ func (r *restoreRun) release(ctx context.Context) (err error) {
 	if r.result.Topics == 0 {
 		return nil
 	}
-	return r.writer.Release(ctx, mirrors())
+	reservation := apps.ReserveIDs(ctx, r.client, mirrors())
+	if err := r.writer.Release(ctx, mirrors()); err != nil {
+		return err
+	}
+	if err := reservation.Finish(ctx); err != nil {
+		r.repo.problemf("%v", err)
+	}
+	return nil
 }
 
 // commitPositions holds back the topics of a group whose positions it cannot set. Once they are released, no

@@ -35,11 +35,16 @@ func (r *restoreRun) restoreApplications(ctx context.Context, before source.Clus
 		Groups: func(string) bool { return !r.NoGroups },
 		IsCopy: func(t mirror.Topic) bool { return r.manifest.Topic(t.Name) != nil },
 	}
-	// The backup's own cluster has newer settings than the backup, and a renamed topic has no applications.
-	isOrigin := slices.ContainsFunc(before.Topics, func(t mirror.Topic) bool {
+	isOriginal := func(t mirror.Topic) bool {
 		saved := r.manifest.Topic(t.Name)
 		return saved != nil && saved.ID == t.ID.String()
+	}
+	// Only the registry from which the backup was taken knows the ids that it has assigned since.
+	transfer.Outdated = !slices.ContainsFunc(before.Topics, func(t mirror.Topic) bool {
+		return t.Name == schemalog.Topic && isOriginal(t)
 	})
+	// The backup's own cluster has newer settings than the backup, and a renamed topic has no applications.
+	isOrigin := slices.ContainsFunc(before.Topics, isOriginal)
 	for _, t := range r.pending() {
 		transfer.Topics[t.saved.Name] = true
 		if !isOrigin && !t.isRenamed() {

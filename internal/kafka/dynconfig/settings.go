@@ -13,6 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/core/memory"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/schemalog"
 	"github.com/kalda/kalda/internal/format/tiering"
 	"github.com/kalda/kalda/internal/kafka/logdirs"
 	"github.com/kalda/kalda/internal/kafka/partition"
@@ -59,6 +60,10 @@ func (s *Settings) TopicConfig(img *meta.Image, topic string) config.TopicConfig
 		c.RetentionBytes = -1
 	}
 	if s.Node.String(setting.KaldaDurability) == "sync" {
+		c.FlushMessages = 1
+	}
+	// Other registries create _schemas without this setting. A power cut would then free ids that are in use.
+	if topic == schemalog.Topic && own["flush.messages"] == "" {
 		c.FlushMessages = 1
 	}
 	if topic == tiering.MetadataTopic {

@@ -47,7 +47,7 @@ func TestApplications_SurviveAFailover(t *testing.T) {
 				"\nthe SCRAM passwords of these users: ann")
 		for range 2 {
 			p.succeeds(mirror.Failover)
-			expect(p, "schemas", to.Schemas(), "7:t-value")
+			expect(p, "schemas", to.Schemas(), "7:t-value reserved:100007")
 			expect(p, "share groups", to.ShareOffsets(), "workers:1")
 			expect(p, "settings", to.Settings(),
 				`default user=1000000000, group "workers"=read_committed, user "ann"=1, user "bob"=3`)
@@ -88,7 +88,7 @@ func TestApplications_FollowTheSourceAfterARehearsal(t *testing.T) {
 		p.succeeds(once)
 		p.succeeds(mirror.Failover)
 		time.Sleep(time.Second)
-		expect(p, "schemas", to.Schemas(), "1:t-value 2:u-value")
+		expect(p, "schemas", to.Schemas(), "1:t-value 2:u-value reserved:100001 reserved:100002")
 		expect(p, "settings", to.Settings(), `user "ann"=2, user "bob"=3`)
 	})
 }
@@ -159,7 +159,7 @@ func TestApplications_OfTwoSourcesWithOneIDStayApart(t *testing.T) {
 		p.succeeds(once)
 		p.only("t")
 		p.succeeds(withoutSource(mirror.Failover))
-		expect(p, "schemas", to.Schemas(), "1:t-value")
+		expect(p, "schemas", to.Schemas(), "1:t-value reserved:100001")
 		expect(p, "settings", to.Settings(), `user "ann"=1`)
 	})
 }
@@ -177,7 +177,7 @@ func TestApplications_OfTwoMirrorsOfOneSourceFailOverTogether(t *testing.T) {
 		leftBehind := p.succeeds(withoutSource(mirror.Status)).LeftBehind
 		expect(p, "left behind", strings.Join(leftBehind, "\n"), "the SCRAM passwords of these users: ann")
 		p.succeeds(withoutSource(mirror.Failover))
-		expect(p, "schemas", to.Schemas(), "1:t-value 2:u-value")
+		expect(p, "schemas", to.Schemas(), "1:t-value 2:u-value reserved:100002")
 	})
 }
 

@@ -148,7 +148,9 @@ func (s *session) transferForFailover(ctx context.Context, topics []*topic) erro
 	for _, from := range s.savedFor(topics) {
 		err := s.retry(ctx, transferApplications, func() error { return s.private.load(ctx) })
 		if err == nil {
-			err = s.runTransfer(ctx, from.cluster, s.savedTransfer(from, topics))
+			transfer := s.savedTransfer(from, topics)
+			transfer.Outdated = true
+			err = s.runTransfer(ctx, from.cluster, transfer)
 		}
 		if err != nil {
 			return fmt.Errorf("%w. The topics take writes, but run the command again before you register a schema", err)

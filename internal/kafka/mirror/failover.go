@@ -10,6 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
+	"github.com/kalda/kalda/internal/kafka/mirror/apps"
 	"github.com/kalda/kalda/internal/kafka/mirror/destination"
 )
 
@@ -66,10 +67,11 @@ func Failover(ctx context.Context, config Config) (Report, error) {
 		s.noticef("The source still answers. From now on its records are not copied, so keep clients away from it.")
 	}
 	transferErr := s.transferForFailover(ctx, topics)
-	if err := s.failOver(ctx, topics); err != nil {
+	err = s.failOver(ctx, topics)
+	if err != nil && !errors.Is(err, apps.ErrNotReserved) {
 		return Report{}, fmt.Errorf("%w; run the command again to finish", err)
 	}
-	return s.reportStandby(v), transferErr
+	return s.reportStandby(v), errors.Join(transferErr, err)
 }
 
 func (s *session) failOver(ctx context.Context, topics []*topic) error {
@@ -196,7 +198,14 @@ func (s *session) release(ctx context.Context, topics []*topic, copies sealedCop
 			return err
 		}
 	}
-	return s.awaitWritable(ctx, topics)
+	var reservation apps.Reservation
+	if failover {
+		reservation = apps.ReserveIDs(ctx, s.to, mirrorsOf(topics))
+	}
+	if err := s.awaitWritable(ctx, topics); err != nil {
+		return err
+	}
+	return reservation.Finish(ctx)
 }
 
 // awaitWritable removes the topics' setting, if they still have it, and waits until every broker knows.

@@ -137,10 +137,14 @@ func TestRoundTrip_TwiceWithSchemasGroupsAndLogins(t *testing.T) {
 		home, standby := newSecuredSite(t, sourceID), newSecuredSite(t, otherID)
 		out, back := securedPair(t, home, standby), securedPair(t, standby, home)
 		var names []string
+		var ids []int
+		nextID := 1
 		work := func(s securedSite) {
 			name := fmt.Sprint("v", len(names))
 			names = append(names, name)
-			expect(out, "the id of "+name, s.work(name), len(names))
+			expect(out, "the id of "+name, s.work(name), nextID)
+			ids = append(ids, nextID)
+			nextID++
 			time.Sleep(15 * time.Second)
 		}
 		expectAll := func(s securedSite) {
@@ -148,7 +152,7 @@ func TestRoundTrip_TwiceWithSchemasGroupsAndLogins(t *testing.T) {
 			expect(out, "records", s.values("t"), strings.Join(names, " "))
 			expect(out, "position", s.committed("g", "t").At, s.offsets("t", 0).HighWatermark)
 			for i, name := range names {
-				got := s.askRegistry(http.MethodGet, fmt.Sprint("/schemas/ids/", i+1), "")
+				got := s.askRegistry(http.MethodGet, fmt.Sprint("/schemas/ids/", ids[i]), "")
 				expect(out, "schema", got.Schema, schemaNamed(name))
 			}
 		}
@@ -161,7 +165,8 @@ func TestRoundTrip_TwiceWithSchemasGroupsAndLogins(t *testing.T) {
 			out.succeeds(verdict)
 
 			stop()
-			home.work("lost") // The standby gives its offset and its schema's id to others.
+			home.work("lost") // The standby gives its offset to another record, but skips its schema's id.
+			nextID += 100_000
 			home.Node(1).Kill()
 			out.succeeds(mirror.Failover)
 			expectAll(standby)

@@ -9,6 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/format/schemalog"
 )
 
 // ConditionalResult is the outcome of AppendIf.
@@ -51,7 +52,7 @@ func (p *Partition) AppendIf(a replica.ConditionalAppend, n *Notifications) (r C
 		if r.Code == kerr.None {
 			r.Code = p.adoptSourceStart(batch.Offset(a.LogStart))
 		}
-	case setting.State == mirrortag.Sealed:
+	case setting.State == mirrortag.Sealed && !writes:
 		r.Code = p.abortCopiedTransactions(n)
 	default:
 		r.Code = p.write(a.Records, AppendOptions{AcksAll: true, NowMs: p.env.Now().UnixMilli()}, n).Code
@@ -67,8 +68,10 @@ func (p *Partition) AppendIf(a replica.ConditionalAppend, n *Notifications) (r C
 // validateConditional checks the request's batches. It replaces an ordinary batch that it had to recompress.
 func (p *Partition) validateConditional(a *replica.ConditionalAppend) *batch.Reject {
 	var err error
+	// A failover or a restore reserves schema ids before the registry can write again.
+	reservesIDs := a.Expected.State == mirrortag.Sealed && p.topic == schemalog.Topic && len(a.Records) > 0
 	switch state := a.Expected.State; {
-	case state == mirrortag.None && !a.IsProbe():
+	case (state == mirrortag.None || reservesIDs) && !a.IsProbe():
 		v := batch.View(a.Records)
 		if err = batch.Verify(v); err != nil || v.ProducerID() != -1 || v.Transactional() {
 			err = cmp.Or(err, errors.New("the batch must not have a producer id"))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/subjects"
 	"github.com/kalda/kalda/internal/format/batch"
@@ -80,7 +81,8 @@ func (s *Store) publish() error {
 			return errDeleted
 		}
 		if s.position.ReserveIDsOf(old.State) {
-			s.log.Error("_schemas has lost its newest schemas; this node does not assign their ids again")
+			s.log.Error("_schemas has lost its newest schemas; import them again, under the same ids")
+			clock.Wake(s.lostIDs)
 		}
 	}
 	s.current.Store(s.position)

@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -65,6 +66,7 @@ type Store struct {
 	nextRound atomic.Pointer[round]
 	wakeup    chan struct{}
 	writeSlot chan struct{}
+	lostIDs   chan struct{} // wakes reserveLostIDs
 
 	// position is where the reading goroutine continues, or nil for the start of the log. It differs from
 	// current only while the log is read again.
@@ -81,6 +83,7 @@ type round struct {
 func New(cfg Config) *Store {
 	s := &Store{
 		cfg: cfg, log: obs.RateLimited(cfg.Log), wakeup: make(chan struct{}, 1), writeSlot: make(chan struct{}, 1),
+		lostIDs: make(chan struct{}, 1),
 	}
 	s.reads.cfg, s.writes.cfg = &s.cfg, &s.cfg
 	s.nextRound.Store(&round{done: make(chan struct{})})
@@ -92,6 +95,9 @@ func New(cfg Config) *Store {
 func (s *Store) Run(ctx context.Context) {
 	defer s.reads.close()
 	defer s.writes.close()
+	var reserving sync.WaitGroup
+	defer reserving.Wait()
+	reserving.Go(func() { s.reserveLostIDs(ctx) })
 	lastHealthy := time.Now()
 	for ctx.Err() == nil {
 		r := s.nextRound.Swap(&round{done: make(chan struct{})})

@@ -56,10 +56,14 @@ func (s Site) Register(subject string, id int32) {
 	s.must(nil, s.cluster.Producer().ProduceSync(s.t.Context(), record).FirstErr())
 }
 
-// Schemas returns the sorted records of _schemas, as ID:TEXT.
+// Schemas returns the sorted records of _schemas, as ID:TEXT or reserved:ID.
 func (s Site) Schemas() string {
 	var all []string
 	for _, r := range s.cluster.Records(schemalog.Topic, 0) {
+		if key, _ := schemalog.DecodeKey(r.Key); key.RetiredID > 0 {
+			all = append(all, fmt.Sprint("reserved:", key.RetiredID))
+			continue
+		}
 		schema, err := schemalog.DecodeSchema(r.Value)
 		s.must(nil, err)
 		all = append(all, fmt.Sprintf("%d:%s", schema.ID, schema.Text))

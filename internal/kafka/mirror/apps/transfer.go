@@ -30,6 +30,8 @@ type Transfer struct {
 	Written []appstate.Setting
 	// FilledRegistry is the id of the destination's _schemas, if such a switch has filled it.
 	FilledRegistry string
+	// Outdated means that the source may have registered more than Schemas, as in a failover or a restore.
+	Outdated bool
 	// DryRun changes nothing, and so does not learn which changes the destination would refuse.
 	DryRun bool
 }

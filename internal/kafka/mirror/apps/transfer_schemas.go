@@ -5,9 +5,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/kalda/kalda/internal/core/subjects"
 	"github.com/kalda/kalda/internal/format/appstate"
+	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/printable"
 	"github.com/kalda/kalda/internal/kafka/mirror/destination"
 )
@@ -39,13 +41,19 @@ func (t Transfer) addSchemas(ctx context.Context, r *Result) error {
 	if err == nil && t.DryRun {
 		return nil
 	}
+	if t.Outdated {
+		plan.Records = append(present.PlanReserveIDs(t.Schemas, time.Now()), plan.Records...)
+	}
 	if err == nil && !present.exists {
 		err = present.create(ctx, t.Client)
 	}
 	if err == nil {
-		err = destination.New(t.Client).AppendSchemas(ctx, present.End, plan.Records)
+		err = destination.New(t.Client).AppendSchemas(ctx, mirrortag.Setting{}, present.End, plan.Records)
 	}
 	switch {
+	case isDenied(err) && t.Outdated && len(plan.Added) == 0:
+		const what = "a reservation of the source's newest schema ids, which needs All on _schemas"
+		r.Notes = append(r.Notes, appstate.Note{What: what})
 	case isDenied(err):
 		r.noteSchemas("schemas for which the destination's user needs All on _schemas", plan.Added)
 	case isRefusal(err) || destination.Permanent(err):

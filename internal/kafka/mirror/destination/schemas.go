@@ -6,6 +6,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/schemalog"
 )
 
@@ -13,9 +14,12 @@ import (
 const maxSchemaBytes = 256 << 10
 
 // AppendSchemas writes to the destination's own _schemas as its registry does: only if the log still has the
-// end that the records were planned for. Otherwise it returns ErrEndMoved.
-func (w *Writer) AppendSchemas(ctx context.Context, end int64, records []schemalog.Record) error {
-	target := Target{Partition: mirror.Partition{Topic: schemalog.Topic}}
+// end that the records were planned for. Otherwise it returns ErrEndMoved. The topic must have the
+// expected setting, which is either none or sealed.
+func (w *Writer) AppendSchemas(
+	ctx context.Context, expected mirrortag.Setting, end int64, records []schemalog.Record,
+) error {
+	target := Target{Partition: mirror.Partition{Topic: schemalog.Topic}, Source: expected.Source}
 	for _, run := range chunkBy(records, maxSchemaBytes, func(r schemalog.Record) int { return len(r.Value) }) {
 		list := make([]batch.Record, len(run))
 		for i, r := range run {
@@ -28,7 +32,8 @@ func (w *Writer) AppendSchemas(ctx context.Context, end int64, records []schemal
 			return err
 		}
 		var result Result
-		w.exchangeAll(ctx, []*exchange{{Target: target, end: end, records: built, result: &result}})
+		x := &exchange{Target: target, state: expected.State, end: end, records: built, result: &result}
+		w.exchangeAll(ctx, []*exchange{x})
 		if result.Err != nil {
 			return result.Err
 		}
