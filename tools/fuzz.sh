@@ -2,6 +2,9 @@
 # fuzz.sh TIME [PART/PARTS | today]: runs the fuzz targets of the module for TIME each: all, every PARTS-th from the PART-th on,
 # or a twelfth that changes daily. What it finds is left in testdata/fuzz: commit it.
 #
+# FUZZ_ONLY is a regular expression that selects targets by "FILE:func NAME". Each process of a target may take FUZZ_MEMORY_MIB
+# of memory, by default 1024. An input that needs more ends its process, which is a finding. Only Linux enforces this.
+#
 # Go 1.26 now and then ends a target that found nothing with "context deadline exceeded" when TIME is up (go.dev/issue/75804,
 # mended in 1.27). That, and only that, with no failing input written, is the end of the time and not a finding.
 set -euo pipefail
@@ -9,6 +12,9 @@ cd "$(dirname "$0")/.."
 time=${1:-60s}
 part=$(tools/part.sh "${2-}")
 from=${part%/*} step=${part#*/}
+memory=${FUZZ_MEMORY_MIB:-1024}
+# The limit is on data, because Go reserves far more address space than it uses. GOMEMLIMIT keeps garbage from reaching it.
+limited="env GOMEMLIMIT=$((memory / 2))MiB bash -c 'ulimit -d $((memory * 1024)) && exec \"\$@\"' fuzz"
 out=$(mktemp)
 trap 'rm -f "$out"' EXIT
 
@@ -17,13 +23,13 @@ ended_late() { # only the deadline's words stand under the FAIL line, and no inp
     [ "$(sed -n '/^--- FAIL: /,/^FAIL$/p' "$out" | sed '1d;$d')" = '    context deadline exceeded' ]
 }
 
-echo "fuzz: part $part of the targets, $time each; to repeat it: make fuzz T=$time PART=$part"
-grep -rHoE '^func Fuzz[A-Za-z0-9_]+' --include='*_test.go' internal cmd raft | sort | sed -n "$from~${step}p" |
+echo "fuzz: part $part of the targets, $time each in $memory MiB; to repeat it: make fuzz T=$time PART=$part"
+grep -rHoE '^func Fuzz[A-Za-z0-9_]+' --include='*_test.go' internal cmd raft | grep -E "${FUZZ_ONLY:-.}" | sort | sed -n "$from~${step}p" |
   while IFS=: read -r file decl; do
     target=${decl#func }
     echo "fuzz $(dirname "$file") $target"
     # An input that only reaches something new isn't worth the minute that making it small takes by default.
-    if ! go test "./$(dirname "$file")" -run '^$' -fuzz "^$target\$" -fuzztime "$time" -fuzzminimizetime 1s \
+    if ! go test -exec "$limited" "./$(dirname "$file")" -run '^$' -fuzz "^$target\$" -fuzztime "$time" -fuzzminimizetime 1s \
       </dev/null 2>&1 | tee "$out"; then
       ended_late || exit 1
       echo "fuzz: $target found nothing; its time ran out in the middle of a call"

@@ -41,7 +41,7 @@ if have "the Java sources are" git javac mvn; then
   git ls-files 'test/curator/*.java' | lint_java "$curator_tests/*"
   jars=$(test/run -jars testcontainers)
   git ls-files 'test/containers/*.java' | lint_java "$jars/*"
-  jars=$(test/run -jars avro)
+  jars=$(test/run -jars avro-confluent) # with Apache Avro
   git ls-files 'test/avro/*.java' | lint_java "$jars/*"
   jars=$(test/run -jars strimzi)
   git ls-files 'test/security/strimzi/*.java' | lint_java "$jars/*"

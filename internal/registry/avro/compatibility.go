@@ -81,7 +81,8 @@ func (c *comparison) matches(reader, writer *node) bool {
 		return false
 	}
 	c.steps += len(reader.aliases)
-	// In Java, no alias of a type with a namespace matches a type without one.
+	// From Avro 1.12 on, no alias of a type with a namespace matches a type without one. The stored text
+	// could not keep such an alias either.
 	aliasesApply := reader.name.namespace == "" || writer.name.namespace != ""
 	return reader.name.short == writer.name.short || aliasesApply && slices.Contains(reader.aliases, writer.name)
 }

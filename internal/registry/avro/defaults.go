@@ -13,7 +13,7 @@ import (
 // parseDefault returns a field's default, or nil. That of a float or a double may be a string, such as "NaN".
 func parseDefault(f *field) *jsontree.Value {
 	v := f.source.Get("default")
-	if !v.Is(jsontree.String) || f.typ.kind != kindFloat && f.typ.kind != kindDouble {
+	if !v.Is(jsontree.String) || !f.typ.kind.isFloating() {
 		return v
 	}
 	text := strings.TrimSpace(v.Text)

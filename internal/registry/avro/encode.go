@@ -73,7 +73,7 @@ func (e *encoder) value(n *node, v *jsontree.Value, depth int) *mismatch.Error {
 		return n.logical.encode(e, n, v)
 	case n.kind == kindUnion:
 		return e.union(n, v, depth+1)
-	case n.kind == kindFloat || n.kind == kindDouble:
+	case n.kind.isFloating():
 		return e.float(n, v)
 	case v.Kind != n.kind.jsonKind():
 		return expected(n, v)

@@ -21,6 +21,8 @@ func (k kind) jsonKind() jsontree.Kind {
 	return jsontree.String
 }
 
+func (k kind) isFloating() bool { return k == kindFloat || k == kindDouble }
+
 // bits returns the width of a numeric type.
 func (k kind) bits() int {
 	if k == kindInt || k == kindFloat {

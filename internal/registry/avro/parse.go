@@ -16,12 +16,13 @@ const (
 	maxFixedSize  = math.MaxInt32 - 8 // Java's largest array
 )
 
-// The rules for new schemas. Confluent's registry has accepted violations of each in some release or setting.
+// The rules for new schemas. The registry waives each one separately.
 const (
 	RuleName      = "name"      // the names of types, fields and symbols are identifiers
 	RuleNamespace = "namespace" // so are the parts of a namespace
 	RuleDefault   = "default"   // a field's default is a value of its type
 	RuleReference = "reference" // types refer to each other in ways that Avro 1.12 resolves
+	RuleJava      = "java"      // the text has nothing that Java refuses in every release and setting
 )
 
 // scope is what a schema and its imports share.
@@ -261,7 +262,7 @@ func (p *parser) define(n *node) *node {
 	}
 	for _, f := range earlier.fields {
 		if p.err == nil && !p.lenient && usesUnresolved(f.typ) { // Java does not find such definitions equal.
-			p.violatef(RuleReference, n.source, "%q is defined already: refer to it by its name", n.name.full)
+			p.violatef(RuleJava, n.source, "%q is defined already: refer to it by its name", n.name.full)
 		}
 	}
 	return earlier
@@ -290,6 +291,9 @@ func (p *parser) parseField(v *jsontree.Value, namespace string) *field {
 	f := &field{name: written.Text, source: v, typ: p.requireType(v, "type", namespace)}
 	f.jsonKey = append(jsontree.AppendString(nil, []byte(f.name)), ':')
 	f.defaultValue = parseDefault(f)
+	if f.typ.kind.isFloating() && f.defaultValue.Is(jsontree.String) {
+		p.violatef(RuleJava, f.defaultValue, "the default of field %q is not a valid %v", f.name, f.typ)
+	}
 	if order := v.Get("order"); order != nil {
 		switch lower := strings.ToLower(order.Text); lower {
 		case "ascending":

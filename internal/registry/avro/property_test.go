@@ -127,7 +127,7 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		s.CheckReads(s)
-		for _, printed := range []string{s.Canonical(), s.Normalized()} {
+		for _, printed := range []string{s.Canonical(), s.Normalized(), s.(*parsed).Structure()} {
 			if _, err := Parse(schema.Source{Text: printed, Stored: true}); err != nil && !stored {
 				t.Fatalf("%s: %v", printed, err)
 			}

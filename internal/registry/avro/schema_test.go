@@ -3,6 +3,7 @@ package avro
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -123,6 +124,26 @@ func TestParse_IsLenientWithStoredSchemas(t *testing.T) {
 	wantError(t, err, "$.a: the field is missing, and its default is not a valid int")
 }
 
+func TestParse_ListsEachBrokenRuleOnce(t *testing.T) {
+	for text, want := range map[string][]string{
+		record("a-b.c-d.R", `"int","default":null`): {RuleNamespace, RuleDefault},
+		record("n.a-b"):                         {RuleName},
+		record("R", record("n.S", `"R"`)):       {RuleReference},
+		record("R", `"double","default":"inf"`): {RuleJava, RuleDefault},
+		record("a-b.R", `"Missing"`):            nil, // No stored schema may have an unknown type either.
+	} {
+		_, err := Parse(schema.Source{Text: text})
+		violations, _ := errors.AsType[schema.Violations](err)
+		var got []string
+		for _, v := range violations {
+			got = append(got, v.Rule)
+		}
+		if err == nil || !slices.Equal(got, want) {
+			t.Errorf("%s: got %v, %v", text, got, err)
+		}
+	}
+}
+
 func TestCheckReads_GivesReasonsWithPaths(t *testing.T) {
 	enum := func(rest string) string { return `{"type":"enum","name":"E","symbols":` + rest + `}` }
 	nested := func(typ string) string {
@@ -135,6 +156,7 @@ func TestCheckReads_GivesReasonsWithPaths(t *testing.T) {
 		{record("R", `"int"`), record("R"), "$.a: the reader's field has no default, and the writer's record R lacks it"},
 		{record("R"), record("S"), "$: the reader's record R has no alias for the writer's name S"},
 		{record("R", `"int"`, `"int","aliases":["a"]`), record("R", `"int"`), ""},
+		{`{"type":"record","name":"n.R","aliases":[".S"],"fields":[]}`, record("S"), "$: the reader's record n.R has no alias for the writer's name S"},
 		{enum(`["A"],"default":"A"`), enum(`["A","B"]`), ""},
 		{enum(`["A"]`), enum(`["A","B"]`), "$: the reader's enum E lacks the symbol B, and has no default"},
 		{`["int","bytes"]`, `["null","string"]`, "$: the reader's union [int, bytes] cannot read the writer's null"},
