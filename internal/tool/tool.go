@@ -26,6 +26,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/migrate"
 	"github.com/kalda/kalda/internal/tool/mirror"
 	"github.com/kalda/kalda/internal/tool/perf"
+	"github.com/kalda/kalda/internal/tool/profile"
 	"github.com/kalda/kalda/internal/tool/replicacheck"
 	"github.com/kalda/kalda/internal/tool/storagetool"
 )
@@ -290,6 +291,7 @@ func testTools() []Tool {
 func otherTools() []Tool {
 	return []Tool{
 		{"kafka-run-class", "run a tool by the name of its Java class in Apache Kafka", runClass},
+		{"profile", "save the addresses and logins of clusters by name, and choose one", profile.Run},
 		{"completion", "print the completion script for bash or zsh", completion},
 		{"version", "print the version", printVersion},
 		{"help", "list the tools, or show the flags of one", help},

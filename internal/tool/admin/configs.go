@@ -301,7 +301,7 @@ func (c *configsRun) settingsToAdd() ([]setting, error) {
 		list = append(list, more...)
 	}
 	sort.SliceStable(list, func(i, j int) bool { return list[i].key < list[j].key })
-	return list, nil
+	return list, convertUnits(list)
 }
 
 // parseSettings parses k=v,k=[v,v]. Commas inside brackets belong to the value.

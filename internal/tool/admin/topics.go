@@ -208,13 +208,20 @@ func (t *topicsRun) create(ctx context.Context) error {
 	if err := t.setPartitionOptions(&topic); err != nil {
 		return err
 	}
+	var settings []setting
 	for _, c := range t.AllValues("config") {
 		k, v, ok := strings.Cut(c, "=")
 		if !ok {
 			return errConfigFormat
 		}
+		settings = append(settings, setting{strings.TrimSpace(k), strings.TrimSpace(v)})
+	}
+	if err := convertUnits(settings); err != nil {
+		return err
+	}
+	for _, s := range settings {
 		config := kmsg.NewCreateTopicsRequestTopicConfig()
-		config.Name, config.Value = strings.TrimSpace(k), new(strings.TrimSpace(v))
+		config.Name, config.Value = s.key, new(s.value)
 		topic.Configs = append(topic.Configs, config)
 	}
 	req := kmsg.NewPtrCreateTopicsRequest()

@@ -55,6 +55,7 @@ func (env *Env) ParseWithArguments(s *opt.Spec, args []string) (*opt.Options, er
 	if o.Has("strict") && env.outcome != nil {
 		env.outcome.strictOption.Store(true)
 	}
+	env.StartJSON(s, o)
 	fmt.Fprint(env.Err, o.Warnings)
 	return o, nil
 }
@@ -70,6 +71,29 @@ func (env *Env) ParseArgs(s *opt.Spec, args []string) (o *opt.Options, exitCode 
 		return nil, code
 	}
 	return o, 0
+}
+
+// RunOwnTool parses the command line of a tool that Apache lacks, calls do, and returns the exit code.
+func (env *Env) RunOwnTool(s *opt.Spec, args []string, do func(*opt.Options) error) int {
+	o, err := env.ParseWithArguments(s, args)
+	switch {
+	case err != nil:
+	case o.Has("help"):
+		fmt.Fprintln(env.Out, s.About)
+		s.WriteHelp(env.Out)
+	case o.Has("version"):
+		fmt.Fprintln(env.Out, VersionLine())
+	default:
+		err = do(o)
+	}
+	if err == nil {
+		return 0
+	}
+	fmt.Fprintf(env.Err, "kalda %s: %v\n", env.Name, err)
+	if _, ok := errors.AsType[*opt.Error](err); ok {
+		fmt.Fprintf(env.Err, "Run `kalda help %s` for usage.\n", env.Name)
+	}
+	return 1
 }
 
 // HandleHelpAndVersion handles --help, --version and an empty command line. It returns the exit code,

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -31,7 +32,11 @@ type Env struct {
 // Many of Apache's tools print an error and exit with 0, and scripts under `set -e` rely on that, as when
 // they delete a group that may not exist. So such a failure changes the exit code only in strict mode. A loss
 // of records always does.
-type outcome struct{ strictOption, incomplete, recordsLost atomic.Bool }
+type outcome struct {
+	strictOption, incomplete, recordsLost atomic.Bool
+
+	objects []Object // the result of a tool with JSONFlag; nil unless that option is given
+}
 
 // Run runs a tool and returns its exit code.
 func (env *Env) Run(tool func(*Env, []string) int, args []string) int {
@@ -40,7 +45,14 @@ func (env *Env) Run(tool func(*Env, []string) int, args []string) int {
 	code := tool(&own, args)
 	failsStrictly := own.outcome.incomplete.Load() && own.Strict()
 	if code == 0 && (failsStrictly || own.outcome.recordsLost.Load()) {
-		return 1
+		code = 1
+	}
+	// After a failure, an empty array would claim that there is nothing to list.
+	if own.WantsJSON() && (code == 0 || len(own.outcome.objects) > 0) {
+		if err := env.PrintJSON(own.outcome.objects); err != nil {
+			fmt.Fprintln(env.Err, err)
+			return 1
+		}
 	}
 	return code
 }

@@ -2,25 +2,66 @@ package cli
 
 import (
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
-// ProfileVariable names a client file, from which a tool takes the address and the login of a cluster.
+// ProfileVariable names a saved profile or a client file, from which a tool takes the address and the login of
+// a cluster.
 const ProfileVariable = "KALDA_PROFILE"
 
-// ApplyProfile adds the profile to a command line, as --bootstrap-server and --command-config. It adds both
-// or neither, so the profile's secrets never go to an address that the command line names. Env.Parse calls
-// it; a tool that uses its Spec directly must do so itself.
+// ProfileFile returns the client file of the profile in use, or "". A saved name comes before a file of that
+// name, so that the working directory cannot change which cluster is meant.
+func (env *Env) ProfileFile() (string, error) {
+	saved := env.SavedProfiles()
+	chosen := env.Getenv(ProfileVariable)
+	if chosen == "" {
+		if name := saved.Default(); name != "" {
+			return saved.File(name)
+		}
+		return "", nil
+	}
+	if file, err := saved.File(chosen); err == nil {
+		return file, nil
+	}
+	file := env.ExpandHome(chosen)
+	if _, err := os.Stat(file); err != nil {
+		return "", fmt.Errorf("%s names neither a saved profile nor a file: %w", ProfileVariable, err)
+	}
+	if !isRegularFile(file) {
+		return "", fmt.Errorf("%s: %s is not a regular file", ProfileVariable, file)
+	}
+	return file, nil
+}
+
+// ExpandHome resolves the ~/ of a path that no shell has expanded.
+func (env *Env) ExpandHome(path string) string {
+	if rest, ok := strings.CutPrefix(path, "~/"); ok {
+		return env.Getenv("HOME") + "/" + rest
+	}
+	return path
+}
+
+// ApplyProfile completes a command line that names no address. If it names a client file, the address is that
+// file's. Otherwise the profile gives both the address and the file, so its secrets never go to an address
+// that the command line names. Env.Parse calls it; a tool that uses its Spec directly must do so itself.
 func (env *Env) ApplyProfile(s *opt.Spec, o *opt.Options) error {
-	if env.Getenv == nil || env.LoadClientFile == nil {
+	fileOptions := clientFileOptions(s)
+	if env.Getenv == nil || len(fileOptions) == 0 || !needsAddress(s, o) || env.LoadClientFile == nil {
 		return nil
 	}
-	file := env.Getenv(ProfileVariable)
-	if file == "" || !needsCluster(s, o) || namesCluster(s, o) {
-		return nil
+	for _, name := range fileOptions {
+		if o.Has(name) {
+			env.TakeAddressFromFile(o, "bootstrap-server", name)
+			return nil
+		}
+	}
+	file, err := env.ProfileFile()
+	if err != nil || file == "" {
+		return err
 	}
 	profile, err := env.LoadClientFile(file)
 	if err != nil {
@@ -36,28 +77,51 @@ func (env *Env) ApplyProfile(s *opt.Spec, o *opt.Options) error {
 			"pass the file as --command-config", ProfileVariable)
 	}
 	o.Set("bootstrap-server", servers)
-	o.Set("command-config", file)
+	o.Set(fileOptions[0], file)
 	return nil
 }
 
-func needsCluster(s *opt.Spec, o *opt.Options) bool {
-	isClient := s.TakesValue("bootstrap-server") && s.TakesValue("command-config")
-	isLocal := s.IsLocal != nil && s.IsLocal(o)
-	return isClient && !isLocal && !o.Has("help", "version")
+// TakeAddressFromFile sets an absent address option to the bootstrap.servers of the file that another option
+// names. It leaves a pipe alone, because the tool has yet to read it.
+func (env *Env) TakeAddressFromFile(o *opt.Options, addressOption, fileOption string) {
+	file := o.ValueOr(fileOption, "")
+	if o.Has(addressOption) || env.LoadClientFile == nil || !isRegularFile(file) {
+		return
+	}
+	settings, err := env.LoadClientFile(file)
+	if err != nil {
+		fmt.Fprintln(env.Err, "Warning: cannot look for bootstrap.servers:", err)
+	}
+	if servers := strings.TrimSpace(settings["bootstrap.servers"]); servers != "" {
+		o.Set(addressOption, servers)
+	}
 }
 
-// namesCluster reports whether a command line has an address or a client file, under any of their names.
-func namesCluster(s *opt.Spec, o *opt.Options) bool {
-	// In other tools, these two options take broker ids and a topic's settings.
-	hasOldName := slices.ContainsFunc(s.Flags, func(f opt.Flag) bool {
-		isAddress := f.Name == "broker-list" && strings.HasPrefix(f.Arg, "host:port")
-		isFile := f.Name == "config" && f.Arg == "file"
-		return (isAddress || isFile) && o.Has(f.Name)
+// clientFileOptions returns the tool's options that name a client file, the preferred one first.
+func clientFileOptions(s *opt.Spec) []string {
+	names := []string{
+		"command-config", "admin.config", "config-file", "consumer.config", "consumer-config", "producer.config",
+		"config",
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return !hasFlag(s, name, "file") })
+}
+
+// hasFlag also compares the placeholder, because in some tools --broker-list takes ids, and --config a setting.
+func hasFlag(s *opt.Spec, name, placeholder string) bool {
+	return slices.ContainsFunc(s.Flags, func(f opt.Flag) bool {
+		return f.Name == name && strings.HasPrefix(f.Arg, placeholder)
 	})
+}
+
+// needsAddress reports whether a command line is about a cluster, and does not say where that is.
+func needsAddress(s *opt.Spec, o *opt.Options) bool {
+	isLocal := o.Has("help", "version") || s.IsLocal != nil && s.IsLocal(o)
+	if isLocal || !s.TakesValue("bootstrap-server") {
+		return false
+	}
+	hasOldName := o.Has("broker-list") && hasFlag(s, "broker-list", "host:port")
 	hasAddress := o.Has("bootstrap-server", "bootstrap-controller", "zookeeper", "authorizer-properties")
-	hasFile := o.Has("command-config", "admin.config", "config-file", "consumer.config", "consumer-config",
-		"producer.config")
-	return hasOldName || hasAddress || hasFile || setsProperty(o, "bootstrap.servers")
+	return !hasOldName && !hasAddress && !setsProperty(o, "bootstrap.servers")
 }
 
 func setsProperty(o *opt.Options, key string) bool {

@@ -18,6 +18,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/java"
 	"github.com/kalda/kalda/internal/tool/kclient"
+	"github.com/kalda/kalda/internal/tool/opt"
 )
 
 // resetRow is the new offset of one group in one partition.
@@ -316,7 +317,10 @@ func (g *groupsRun) targetTimestamp() (int64, error) {
 		if err != nil {
 			return 0, err
 		}
-		d, err := java.ParseDuration(text)
+		d, err := opt.ParseDuration(text)
+		if err != nil {
+			d, err = java.ParseDuration(text)
+		}
 		// Do not go below 0, because ListOffsets gives negative timestamps special meanings.
 		return max(time.Now().UnixMilli()-d.Milliseconds(), 0), err
 	}

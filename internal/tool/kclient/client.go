@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/peer"
@@ -31,13 +32,24 @@ func ConnectAdmin(env *cli.Env, bootstrap string, p Props) (*kgo.Client, error) 
 	return connectAdmin(env, bootstrap, p, true)
 }
 
+// ConnectByTopicNames is like ConnectAdmin, but its Fetch and OffsetFetch requests stay at the versions that
+// identify topics by name.
+func ConnectByTopicNames(env *cli.Env, bootstrap string, p Props) (*kgo.Client, error) {
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(kmsg.Fetch.Int16(), 12)
+	versions.SetMaxKeyVersion(kmsg.OffsetFetch.Int16(), 9)
+	return connectAdmin(env, bootstrap, p, true, kgo.MaxVersions(versions))
+}
+
 // ConnectControllers is like ConnectAdmin, but for --bootstrap-controller: it does not warn if the server is
 // a controller.
 func ConnectControllers(env *cli.Env, bootstrap string, p Props) (*kgo.Client, error) {
 	return connectAdmin(env, bootstrap, p, false)
 }
 
-func connectAdmin(env *cli.Env, bootstrap string, p Props, wantBroker bool) (*kgo.Client, error) {
+func connectAdmin(
+	env *cli.Env, bootstrap string, p Props, wantBroker bool, extraOpts ...kgo.Opt,
+) (*kgo.Client, error) {
 	p["bootstrap.servers"] = bootstrap
 	for name, value := range adminDefaults(env.Name) {
 		p[name] = p.Get(name, value)
@@ -46,7 +58,7 @@ func connectAdmin(env *cli.Env, bootstrap string, p Props, wantBroker bool) (*kg
 	if err != nil {
 		return nil, err
 	}
-	client, err := newClient(env, s)
+	client, err := newClient(env, s, extraOpts...)
 	if err == nil {
 		// Ignore a failure here. The tool's first request will fail in the same way, and the tool then prints the
 		// same message as Apache's tool.

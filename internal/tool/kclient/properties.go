@@ -12,6 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/format/textfile"
+	"github.com/kalda/kalda/internal/tool/opt"
 )
 
 // Props holds key=value properties, such as a client's settings.
@@ -70,6 +71,11 @@ func ReadUnresolvedProps(warnings io.Writer, path string) (Props, error) {
 	if err != nil {
 		return nil, err
 	}
+	return ParseProps(warnings, path, data)
+}
+
+// ParseProps is ReadUnresolvedProps for a file that has been read.
+func ParseProps(warnings io.Writer, path string, data []byte) (Props, error) {
 	list, err := textfile.ParseProperties(data)
 	if err != nil {
 		return nil, textfile.InFile(path, err)
@@ -156,7 +162,8 @@ func cleanValue(name, value string) (cleaned, warning string) {
 	for _, k := range slices.Concat(keysOf(Producer), consumerKeys(), adminKeys()) {
 		if k.name == name && k.check("#") != "" { // The validator rejects "#", so "#" starts a comment.
 			cleaned, warning = singleWord.Clean(value)
-			if problem := k.check(cleaned); problem != "" && !strings.Contains(cleaned, "${") {
+			problem := k.check(opt.SettingValue(name, cleaned))
+			if problem != "" && !strings.Contains(cleaned, "${") {
 				warning = name + ": " + problem
 			}
 			return cleaned, warning

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kalda/kalda/internal/format/redact"
 	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/opt"
 )
 
 // settings are a client's effective settings: the validated values that were given, the defaults, and the
@@ -40,7 +41,7 @@ func (k configKey) validate(value string) error {
 func resolveSettings(kind Kind, given Props) (*settings, error) {
 	s := &settings{kind: kind, values: Props{}, given: given}
 	for name, value := range given {
-		s.values[name] = strings.TrimSpace(value)
+		s.values[name] = opt.SettingValue(name, strings.TrimSpace(value))
 		if !kind.HasKey(name) {
 			s.ignoredKeys = append(s.ignoredKeys, name)
 		}

@@ -79,6 +79,7 @@ func Mirror(env *cli.Env, args []string) int {
 	o, err := spec.Parse(args)
 	if err == nil {
 		err = env.ApplyProfile(spec, o)
+		env.TakeAddressFromFile(o, "source", "source-config")
 	}
 	if err != nil {
 		return env.PrintUsageError(spec, err.Error())

@@ -27,10 +27,12 @@ type Flag struct {
 	Name  string // without dashes
 	Short string // a one-letter form or an alias; may be empty
 	Arity Arity
-	Arg   string // the placeholder for the value in the help text
+	Arg   string // the placeholder in the help text; with one such as "ms" or "bytes", values may have units
 	Help  string
 
-	OnRepeat Repeat
+	OnRepeat         Repeat
+	NeedsOneOf       []string // if not empty, the option is refused without one of these
+	SelectsJSONArray bool     // see cli.JSONFlag
 }
 
 // Value returns a Flag that requires a value.
@@ -81,6 +83,10 @@ func (s *Spec) findFlag(name string) *Flag {
 	switch name {
 	case "help", "strict", "version":
 		return &Flag{Name: name}
+	case "b":
+		if f := s.findFlag("bootstrap-server"); f != nil {
+			return f
+		}
 	}
 	if s.Argparse {
 		return s.findByPrefix(name)
@@ -176,6 +182,11 @@ func (s *Spec) parse(args []string, mayOverride bool) (*Options, error) {
 	if s.isDryRunLost(args, o) {
 		return nil, Errorf("--dry-run stands where a value is expected")
 	}
+	for _, f := range s.Flags {
+		if o.Has(f.Name) && len(f.NeedsOneOf) > 0 && !o.Has(f.NeedsOneOf...) {
+			return nil, Errorf("--%s needs --%s", f.Name, strings.Join(f.NeedsOneOf, " or --"))
+		}
+	}
 	if err := s.resolveRepeats(o, mayOverride && !o.Has("strict")); err != nil {
 		return nil, err
 	}
@@ -239,7 +250,7 @@ func (o *Options) addOption(s *Spec, f *Flag, following []string, value string, 
 		}
 		return 0, nil
 	}
-	o.values[f.Name] = append(o.values[f.Name], value)
+	o.values[f.Name] = append(o.values[f.Name], inUnit(f.Arg, value))
 	return used, nil
 }
 
@@ -371,6 +382,9 @@ func (s *Spec) WriteHelp(w io.Writer) {
 
 func (f Flag) writeHelp(w io.Writer) {
 	left := "--" + f.Name
+	if f.Name == "bootstrap-server" && f.Short == "" {
+		f.Short = "b" // See findFlag.
+	}
 	if len(f.Short) > 2 {
 		left += ", --" + f.Short
 	} else if f.Short != "" {
