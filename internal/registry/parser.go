@@ -102,8 +102,11 @@ func (p parser) Print(source subjects.Source, normalize bool) (string, error) {
 }
 
 // Structure implements subjects.Parser.
-func (p parser) Structure(source subjects.Source) (string, error) {
+func (p parser) Structure(source subjects.Source, normalize bool) (string, error) {
 	return p.render(source, func(s schema.Schema) string {
+		if loose, ok := s.(schema.LooselyStructured); ok && normalize {
+			return loose.LooseStructure()
+		}
 		if structured, ok := s.(schema.Structured); ok {
 			return structured.Structure()
 		}

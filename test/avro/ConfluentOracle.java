@@ -74,11 +74,20 @@ public class ConfluentOracle {
             var request = new Schema("subject", 1, 2, "AVRO", references, text);
             var schema = (AvroSchema) provider.parseSchemaOrElseThrow(request, true, false);
             answer.put("Stored", schema.canonicalString());
+            answer.put("Normalized", normalized(schema));
             return schema;
         } catch (RuntimeException e) {
             answer.put("Refusal", String.valueOf(e.getCause() == null ? e : e.getCause()));
             answer.put("NewerAccepts", parseWithNewer(source) != null);
             return null;
+        }
+    }
+
+    private static String normalized(AvroSchema schema) {
+        try {
+            return schema.normalize().canonicalString();
+        } catch (RuntimeException e) {
+            return "";
         }
     }
 

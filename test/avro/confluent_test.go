@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/kalda/kalda/internal/registry/avro"
@@ -35,6 +36,7 @@ type judgement struct {
 
 type acceptance struct {
 	Stored       string // the text that Confluent's registry stores
+	Normalized   string // the same with normalize=true, or empty if that fails
 	Refusal      string
 	NewerAccepts bool // after a refusal: the Avro library of Confluent's 8.x takes it
 }
@@ -190,10 +192,40 @@ func (counts tally) compareAcceptance(source schema.Source, theirs acceptance) (
 	}
 	source.Stored = true
 	ours, err := avro.Parse(source)
-	if err == nil && ours.Canonical() != theirs.Stored {
+	if err != nil {
+		return nil, err
+	}
+	if ours.Canonical() != theirs.Stored {
 		return nil, fmt.Errorf("the stored texts differ:\n%s\n%s", ours.Canonical(), theirs.Stored)
 	}
-	return ours, err
+	return ours, counts.compareNormalized(source, theirs)
+}
+
+// compareNormalized checks that a client with normalize=true finds what Confluent's registry stored for it.
+func (counts tally) compareNormalized(source schema.Source, theirs acceptance) error {
+	// The provider drops a default that does not fit a union's first branch, and moves a nested type without a
+	// namespace into the enclosing one. The result is another schema.
+	drops := func(part string) bool {
+		return strings.Count(theirs.Normalized, part) < strings.Count(theirs.Stored, part)
+	}
+	if theirs.Normalized == "" || drops(`"default":`) || drops(`"namespace":""`) {
+		counts["schemas that 7.5 cannot normalize without loss"]++
+		return nil
+	}
+	var structures [2]string
+	for i, text := range []string{theirs.Stored, theirs.Normalized} {
+		source.Text = text
+		parsed, err := avro.Parse(source)
+		if err != nil {
+			return err
+		}
+		structures[i] = parsed.(schema.LooselyStructured).LooseStructure()
+	}
+	if structures[0] != structures[1] {
+		return fmt.Errorf("the normalized schema is not found:\n%s\n%s", structures[0], structures[1])
+	}
+	counts["schemas that are found after normalization"]++
+	return nil
 }
 
 // checkAfterTakeover checks a schema and its imports, without the rules that Confluent's 7.5 does not have.

@@ -148,11 +148,12 @@ func (s *State) findByStructure(p Parser, c *candidate, versions []*Version) (*V
 	if len(versions) == 0 {
 		return nil, nil
 	}
-	structure, err := p.Structure(c.source)
+	structureOf := func(source Source) (string, error) { return p.Structure(source, c.Normalize) }
+	structure, err := structureOf(c.source)
 	if err != nil {
 		return nil, err
 	}
-	return s.findByForm(versions, p.Structure, structure)
+	return s.findByForm(versions, structureOf, structure)
 }
 
 // findByForm returns the first version whose form is the wanted one. It skips those that cannot be parsed.

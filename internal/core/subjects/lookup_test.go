@@ -23,7 +23,7 @@ func (wordLanguage) Print(s Source, _ bool) (string, error) {
 	return strings.Join(strings.Fields(s.Text), " "), nil
 }
 
-func (wordLanguage) Structure(s Source) (string, error) {
+func (wordLanguage) Structure(s Source, _ bool) (string, error) {
 	words := strings.Fields(s.Text)
 	for _, imported := range s.Imports {
 		words = append(words, strings.Fields(imported.Text)...)

@@ -28,7 +28,9 @@ const (
 
 // scopesOf returns the names whose settings apply to a subject. Each overrides those before it.
 // The empty name is the scope of the default context, and also the last resort of the others.
-func scopesOf(subject string) []string { return []string{"", globalScope, Sibling(subject, ""), subject} }
+func scopesOf(subject string) []string {
+	return []string{"", globalScope, Sibling(subject, ""), subject}
+}
 
 // Config returns the config that is in effect for a subject or scope.
 func (s *State) Config(subject string) schemalog.Settings {

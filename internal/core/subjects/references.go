@@ -24,7 +24,7 @@ type Parser interface {
 	// Print returns a schema's canonical or normalized text.
 	Print(schema Source, normalize bool) (string, error)
 	// Structure returns a text that equal schemas share, even if only one has its references written out.
-	Structure(schema Source) (string, error)
+	Structure(schema Source, normalize bool) (string, error)
 	// Violations returns the rules for new schemas that a schema breaks.
 	Violations(schema Source) ([]Violation, error)
 	// CheckReads returns the reasons, if any, why reader cannot read what was written with writer.

@@ -75,3 +75,25 @@ func isDefaultOf(n *node, v *jsontree.Value, work *budget, depth int) bool {
 	}
 	return true
 }
+
+// withTypedNumbers returns a default in which each float and double has one spelling. As in Java, a union's
+// default is read as its first branch.
+func withTypedNumbers(n *node, v *jsontree.Value) *jsontree.Value {
+	if len(n.branches) > 0 {
+		n = n.branches[0]
+	}
+	typed := &jsontree.Value{Kind: v.Kind, Key: v.Key, Text: v.Text}
+	if v.Kind == jsontree.Number && n.kind.isFloating() {
+		number, _ := strconv.ParseFloat(v.Text, n.kind.bits()) // Out of range, it is infinite.
+		typed.Text = strconv.FormatFloat(number, 'e', -1, 64)
+	}
+	for _, child := range v.Children {
+		if n.element != nil {
+			child = withTypedNumbers(n.element, child)
+		} else if i, ok := n.index[child.Key]; ok && n.kind == kindRecord {
+			child = withTypedNumbers(n.fields[i].typ, child)
+		}
+		typed.Children = append(typed.Children, child)
+	}
+	return typed
+}

@@ -16,8 +16,11 @@ const (
 	canonicalForm  form = iota // Java's Schema.toString; not the specification's Parsing Canonical Form
 	normalizedForm             // with full names, the name first, and sorted properties and aliases
 	structuralForm             // normalized, with imported types written out, and with "record" for "error"
+	looseForm                  // structural, with the default 1 of a double as 1.0, and without a type's empty doc
 	essentialForm              // only what two definitions of one name must agree on
 )
+
+func (f form) isStructural() bool { return f == structuralForm || f == looseForm }
 
 // The keys that are not properties. Java drops those that mean nothing for a type, such as an array's name.
 var (
@@ -29,7 +32,9 @@ var (
 
 func (s *parsed) Canonical() string  { return printType(s.root, canonicalForm) }
 func (s *parsed) Normalized() string { return printType(s.root, normalizedForm) }
-func (s *parsed) Structure() string  { return printType(s.root, structuralForm) }
+
+func (s *parsed) Structure() string      { return printType(s.root, structuralForm) }
+func (s *parsed) LooseStructure() string { return printType(s.root, looseForm) }
 
 type printer struct {
 	out     []byte
@@ -92,7 +97,7 @@ func (p *printer) typ(n *node, namespace string) {
 		printList(p, n.branches, func(branch *node) { p.typ(branch, namespace) })
 	case !n.isNamed():
 		p.unnamed(n, namespace)
-	case n.imported && p.form != structuralForm || p.defined[n] || p.form == essentialForm:
+	case n.imported && !p.form.isStructural() || p.defined[n] || p.form == essentialForm:
 		p.quoted(p.spell(n.name, namespace))
 	default:
 		p.definition(n, namespace)
@@ -119,7 +124,9 @@ func (p *printer) definition(n *node, namespace string) {
 	p.defined[n] = true
 	p.raw("{")
 	p.typeAndName(n, namespace)
-	p.annotation(n.source, "doc")
+	if doc := n.source.Get("doc"); doc != nil && (doc.Text != "" || p.form != looseForm) {
+		p.annotation(n.source, "doc")
+	}
 	properties := without(n.source.Children, typeKeys...)
 	switch n.kind {
 	case kindRecord:
@@ -145,7 +152,7 @@ func (p *printer) definition(n *node, namespace string) {
 
 func (p *printer) typeAndName(n *node, namespace string) {
 	keyword := n.source.Get("type").Text // A record may be an "error".
-	if p.form == structuralForm {
+	if p.form.isStructural() {
 		keyword = kindNames[n.kind]
 	}
 	needsNamespace := n.name.namespace != namespace
@@ -168,9 +175,12 @@ func (p *printer) field(f *field, namespace string) {
 	p.key("type")
 	p.typ(f.typ, namespace)
 	p.annotation(f.source, "doc")
-	if f.defaultValue != nil {
+	if value := f.defaultValue; value != nil {
+		if p.form == looseForm {
+			value = withTypedNumbers(f.typ, value)
+		}
 		p.key("default")
-		p.out = p.format.Append(p.out, f.defaultValue)
+		p.out = p.format.Append(p.out, value)
 	}
 	if f.order != "" {
 		p.member("order", f.order)

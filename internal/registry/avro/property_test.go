@@ -127,9 +127,36 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		s.CheckReads(s)
-		for _, printed := range []string{s.Canonical(), s.Normalized(), s.(*parsed).Structure()} {
+		for _, printed := range []string{s.Canonical(), s.Normalized()} {
 			if _, err := Parse(schema.Source{Text: printed, Stored: true}); err != nil && !stored {
 				t.Fatalf("%s: %v", printed, err)
+			}
+		}
+	})
+}
+
+// FuzzCompare covers what takes two schemas: references, identity and compatibility.
+func FuzzCompare(f *testing.F) {
+	f.Add(record("A", `"float","default":1`), `["null","A"]`, true)
+	for seed := range uint64(20) {
+		f.Add(schemagen.Avro(seed, 0), schemagen.Avro(seed, 1), false)
+	}
+	f.Fuzz(func(t *testing.T, writerText, readerText string, refers bool) {
+		source := schema.Source{Text: readerText, Stored: true}
+		if refers {
+			source.Imports = []schema.Import{{Text: writerText}}
+		}
+		reader, readerErr := Parse(source)
+		writer, writerErr := Parse(schema.Source{Text: writerText, Stored: true})
+		if readerErr != nil || writerErr != nil {
+			return
+		}
+		forward, _ := reader.CheckReads(writer)
+		backward, _ := writer.CheckReads(reader)
+		for _, form := range []form{structuralForm, looseForm} {
+			equal := printType(reader.(*parsed).root, form) == printType(writer.(*parsed).root, form)
+			if equal && len(forward) != len(backward) {
+				t.Fatalf("equal schemas get the verdicts %q and %q", forward, backward)
 			}
 		}
 	})

@@ -71,3 +71,10 @@ type Structured interface {
 	// takes from its references, and is never stored.
 	Structure() string
 }
+
+// LooselyStructured is a Schema in which Confluent's normalization removes more differences than Kalda's.
+// Normalized cannot follow it, because a schema must keep the text, and thus the id, that it was stored with.
+type LooselyStructured interface {
+	// LooseStructure is like Structure, but ignores those differences too.
+	LooseStructure() string
+}
