@@ -61,6 +61,7 @@ func TestDelegationTokens_FromCreationToExpiry(t *testing.T) {
 	token := expectOutput(t, tokens+" --create --max-life-time-period -1 --renewer-principal User:r", "",
 		`\n(\S{22}) (\S{88}) User:a +User:a +\[User:r\]`)
 	expectOutput(t, tokens+" --describe", "", "tokens : 1.*"+token[1])
+	expectJSON(t, tokens+" --describe", `"id":"`+token[1])
 	expectOutput(t, tokens+" --renew --renew-time-period -1 --hmac "+token[2], "", "Completed renew.*exit 0")
 
 	// The token has its owner's rights, except to use the token APIs.

@@ -13,7 +13,7 @@ import (
 
 const completionUsage = `Usage: kalda completion bash|zsh
 
-Prints a script that completes kalda's tools, their sub-commands and their flags. To load it:
+Prints a script that completes kalda's tools, sub-commands and flags, and topics and groups. To load it:
   bash, in ~/.bashrc:                eval "$(kalda completion bash)"
   zsh, in ~/.zshrc after compinit:   eval "$(kalda completion zsh)"
 `
@@ -46,7 +46,7 @@ if [[ ${funcstack[1]-} == _kalda ]]; then _kalda "$@"; else compdef _kalda kalda
 func completion(env *cli.Env, args []string) int {
 	switch {
 	case len(args) > 1 && args[0] == "--words":
-		for _, word := range completionCandidates(args[1:len(args)-1], args[len(args)-1]) {
+		for _, word := range completionCandidates(env, rejoinWords(args[1:len(args)-1]), args[len(args)-1]) {
 			fmt.Fprintln(env.Out, word)
 		}
 	case slices.Equal(args, []string{"bash"}):
@@ -64,7 +64,7 @@ func completion(env *cli.Env, args []string) int {
 
 // completionCandidates returns the candidates that begin with prefix. earlier holds the words of the command
 // line between "kalda" and the word that is being completed.
-func completionCandidates(earlier []string, prefix string) []string {
+func completionCandidates(env *cli.Env, earlier []string, prefix string) []string {
 	if len(earlier) == 0 && strings.HasPrefix(prefix, "-") {
 		earlier = []string{"server"} // Flags without a tool, as in `kalda --override`, are the server's.
 	}
@@ -84,6 +84,11 @@ func completionCandidates(earlier []string, prefix string) []string {
 		text, words = helpText(t, args[i]), nil
 	}
 	takesValue := flagsIn(text)
+	if !strings.HasPrefix(prefix, "-") {
+		if names := completeName(env, t.Name, args, takesValue); len(names) > 0 {
+			return filterByPrefix(names, prefix)
+		}
+	}
 	if takesValue[earlier[len(earlier)-1]] {
 		return nil // The previous word is a flag, and its value comes next.
 	}

@@ -204,6 +204,7 @@ func topicTools() []Tool {
 			"kafka-streams-groups", "list, describe and delete streams groups, and reset their offsets",
 			groups.StreamsGroups,
 		},
+		{"lag", "show how far groups are behind in each topic, in records and time", groups.Lag},
 		{"kafka-groups", "list groups of every type", groups.ListAllGroups},
 		{
 			"kafka-transactions", "list and describe transactions, and find and abort hanging ones",

@@ -256,7 +256,8 @@ func TestAMoveThatLacksARateLeavesItsTurnToOthers(t *testing.T) {
 		{ID: PartitionID{"stays", 0}, Leader: 2, Replicas: []NodeID{2}, ISR: []NodeID{2}},
 		{ID: PartitionID{"stays", 1}, Leader: 2, Replicas: []NodeID{2}, ISR: []NodeID{2}},
 	}
-	e, now := NewExecutor(Config{Goals: Goals{85, []NodeID{3}}, Rate: testRate, MovesPerBroker: 1}), time.Unix(1, 0)
+	goals := Goals{MaxDiskPercent: 85, Remove: []NodeID{3}}
+	e, now := NewExecutor(Config{Goals: goals, Rate: testRate, MovesPerBroker: 1}), time.Unix(1, 0)
 	e.Step(now, c) // plans
 	for _, want := range []string{"urgent", "other"} {
 		a, _ := e.Step(now, c)

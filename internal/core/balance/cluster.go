@@ -85,8 +85,8 @@ func (p *Partition) isLost(b *Broker) bool {
 		!slices.Contains(p.Adding, b.ID)
 }
 
-// copyHazards returns the harm that a new replica can do while it is copied. Only a drain or a rebuild is
-// worth it. Kalda's nodes prevent both hazards, but the admin protocol does not tell what the nodes run.
+// copyHazards returns the harm that a new replica can do while it is copied. Only a drain, a rebuild or a new
+// factor is worth it. Kalda's nodes prevent both hazards, but the admin protocol does not tell what they run.
 func (p *Partition) copyHazards() (hazards []string) {
 	const where = " (on Apache Kafka, or Kalda before 0.5.0)"
 	if p.Unclean {

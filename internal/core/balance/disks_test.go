@@ -22,7 +22,7 @@ func TestADrainCountsAllDisksOfItsDestination(t *testing.T) {
 		c.addTopic("t", test.partitions, 1, 0, sized(int64(test.size)))
 		c.addBrokers(1, 0)
 		c.Brokers[1].Disks, c.Brokers[1].Lookalikes = disks[:test.distinct], disks[test.distinct:]
-		plan := NewPlan(c, Goals{85, []NodeID{1}})
+		plan := NewPlan(c, Goals{MaxDiskPercent: 85, Remove: []NodeID{1}})
 		if len(plan.Blocked) != test.blocked || len(plan.Notes) != test.notes {
 			t.Errorf("%+v: %v, %q", test, plan.Blocked, plan.Notes)
 		}

@@ -46,7 +46,9 @@ type Config struct {
 }
 
 // balancesAll reports whether the run is about the whole cluster.
-func (c *Config) balancesAll() bool { return len(c.Remove) == 0 && !c.FinishOnly }
+func (c *Config) balancesAll() bool {
+	return len(c.Remove) == 0 && len(c.Factors) == 0 && !c.FinishOnly
+}
 
 // Actions are to be carried out in the order of their fields. After a failure the rest must be left out, and
 // the moves that were not started reported with NotStarted. A refusal of one topic's lists stops only that

@@ -124,7 +124,11 @@ func (s *step) stillValid(m *Move, p *Partition, t *traffic) bool {
 	if rebuilds && !slices.ContainsFunc(m.From, func(id NodeID) bool { return p.isLost(s.brokers[id]) }) {
 		return false
 	}
-	if p.copyHazards() != nil && len(m.Added()) > 0 && !rebuilds && !slices.ContainsFunc(m.From, s.drains) {
+	if m.Reason == ChangeFactor && !m.keepsOnlyInSync(p) {
+		return false
+	}
+	isWorthHazards := rebuilds || m.Reason == ChangeFactor || slices.ContainsFunc(m.From, s.drains)
+	if p.copyHazards() != nil && len(m.Added()) > 0 && !isWorthHazards {
 		return false
 	}
 	for _, id := range m.Added() {

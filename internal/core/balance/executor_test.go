@@ -32,7 +32,8 @@ type model struct {
 const testRate = 1_000_000
 
 func newModel(t *testing.T, c *Cluster, remove ...NodeID) *model {
-	cfg := Config{Goals: Goals{85, remove}, Rate: testRate, MovesPerBroker: 2, DownTimeout: time.Minute}
+	goals := Goals{MaxDiskPercent: 85, Remove: remove}
+	cfg := Config{Goals: goals, Rate: testRate, MovesPerBroker: 2, DownTimeout: time.Minute}
 	return &model{
 		Cluster: c, Executor: NewExecutor(cfg), t: t, now: time.Unix(1, 0), foreign: map[PartitionID]bool{},
 		speed: func(*Partition) int64 { return 100 },

@@ -15,10 +15,18 @@ type Goals struct {
 	MaxDiskPercent int
 	// Remove, if not empty, names brokers to drain, and confines the plan to their replicas.
 	Remove []NodeID
+	// Factors, if not empty, holds new replication factors by topic, and confines the plan to reaching them.
+	Factors map[string]int
+}
+
+// ChangesFactor reports whether the partition has yet to reach a factor in g.Factors.
+func (g *Goals) ChangesFactor(p *Partition) bool {
+	factor := g.Factors[p.ID.Topic]
+	return factor > 0 && (len(p.Replicas) != factor || p.Reassigning())
 }
 
 // Reason is a set of goals that a move serves.
-type Reason uint8
+type Reason uint16
 
 // The reasons, from the most urgent.
 const (
@@ -30,6 +38,7 @@ const (
 	EvenReplicas
 	EvenBytes
 	EvenLeaders
+	ChangeFactor
 )
 
 func (r Reason) String() string {
@@ -37,6 +46,7 @@ func (r Reason) String() string {
 	for i, word := range []string{
 		"rebuild a replica of a failed disk", "drain a broker", "spread over racks", "relieve a full disk",
 		"even out the topic", "even out replicas", "even out bytes", "even out leaders",
+		"change the replication factor",
 	} {
 		if r&(1<<i) != 0 {
 			words = append(words, word)
@@ -123,11 +133,19 @@ func planExcept(
 		if len(goals.Remove) > 0 && !slices.ContainsFunc(p.Replicas, l.removes) {
 			continue
 		}
+		if len(goals.Factors) > 0 && !goals.ChangesFactor(p.Partition) {
+			continue
+		}
 		p.blocked = excluded[p.ID]
 		if p.blocked == "" {
 			p.blocked = l.obstacle(p)
 		}
 		p.movable = p.blocked == ""
+	}
+	if len(goals.Factors) > 0 {
+		l.changeFactors()
+		l.report(&plan)
+		return plan
 	}
 	l.drain()
 	l.rebuild()
@@ -184,6 +202,9 @@ func (l *layout) obstacle(p *part) string {
 	if leader := l.byID[p.Leader]; leader == nil || leader.Down {
 		return "it has no running leader to copy from"
 	}
+	if len(l.goals.Factors) > 0 {
+		return "" // changeFactor checks the replicas that stay.
+	}
 	// Older controllers end a reassignment only when all its replicas are in sync. Only a drain or a rebuild is
 	// worth that.
 	if !slices.ContainsFunc(p.at, (*broker).drains) && !l.rebuilds(p) {
@@ -218,7 +239,7 @@ func (l *layout) report(plan *Plan) {
 		}
 		if p.copies() {
 			m.Hazards = p.copyHazards()
-		} else { // Later steps took the copies back.
+		} else if m.Reason != ChangeFactor { // Later steps took the copies back.
 			m.Reason = EvenLeaders
 		}
 		plan.Moves = append(plan.Moves, m)

@@ -170,7 +170,7 @@ func TestADrainNamesEveryHazard(t *testing.T) {
 	growth.Observe(time.Unix(1, 0), c)
 	p.Size += testRate
 	growth.Observe(time.Unix(2, 0), c)
-	plan := NewPlan(c, Goals{85, []NodeID{2}})
+	plan := NewPlan(c, Goals{MaxDiskPercent: 85, Remove: []NodeID{2}})
 	growth.AddHazards(&plan, c, &Config{Rate: testRate})
 	for _, want := range []string{"unclean.leader.election.enable", "min.insync.replicas", "throttle"} {
 		if plan.Moves[0].Hazards != nil || !strings.Contains(fmt.Sprint(plan.Moves[1].Hazards), want) {

@@ -548,7 +548,7 @@ func TestARackWithTwoReplicasCanBeReplaced(t *testing.T) {
 		c.Brokers[i].Rack = rack
 	}
 	c.add("t", 0, 1000, 1, 2, 3)
-	if plan := NewPlan(c, Goals{85, []NodeID{1, 2}}); len(plan.Blocked) > 0 {
+	if plan := NewPlan(c, Goals{MaxDiskPercent: 85, Remove: []NodeID{1, 2}}); len(plan.Blocked) > 0 {
 		t.Errorf("%+v", plan.Blocked)
 	}
 }
@@ -561,7 +561,7 @@ func TestADrainKeepsTheRacksBesideAnUnknownRack(t *testing.T) {
 	}
 	view := &Cluster{Brokers: slices.Delete(slices.Clone(truth.Brokers), 2, 3)}
 	view.add("t", 0, 1, 1, 2, 3)
-	for _, m := range NewPlan(view, Goals{85, []NodeID{1, 2}}).Moves {
+	for _, m := range NewPlan(view, Goals{MaxDiskPercent: 85, Remove: []NodeID{1, 2}}).Moves {
 		if truth.racksOf(m.To) < truth.racksOf(m.From) {
 			t.Errorf("%v in %d racks moves to %v in %d", m.From, truth.racksOf(m.From), m.To, truth.racksOf(m.To))
 		}

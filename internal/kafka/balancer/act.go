@@ -174,6 +174,9 @@ func (b *Balancer) reassign(
 	req := &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: serverTimeoutMillis}
 	position := map[string]int{}
 	for _, m := range moves {
+		if m.Reason == balance.ChangeFactor {
+			req.AllowReplicationFactorChange = true
+		}
 		if _, ok := position[m.ID.Topic]; !ok {
 			position[m.ID.Topic] = len(req.Topics)
 			req.Topics = append(req.Topics, kmsg.AlterPartitionAssignmentsRequestTopic{Topic: m.ID.Topic})

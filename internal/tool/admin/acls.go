@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -57,7 +56,7 @@ func runACLs(env *cli.Env, o *opt.Options) error {
 		return aclsOnZooKeeper(context.Background(), env, o, targets)
 	}
 	return withACLRequestor(env, o, func(ctx context.Context, requestor kmsg.Requestor) error {
-		c := &aclClient{requestor: requestor, out: env.Out}
+		c := &aclClient{requestor: requestor, env: env}
 		switch {
 		case o.Has("add"):
 			return c.add(ctx, targets)
@@ -112,7 +111,7 @@ func confirmRemovals(env *cli.Env, targets []resourceACLs) (confirmed []resource
 // aclClient adds, removes and lists ACLs over the Kafka protocol.
 type aclClient struct {
 	requestor kmsg.Requestor
-	out       io.Writer
+	env       *cli.Env
 }
 
 func (c *aclClient) add(ctx context.Context, targets []resourceACLs) error {
@@ -124,7 +123,7 @@ func (c *aclClient) add(ctx context.Context, targets []resourceACLs) error {
 		var added []acl.Entry
 		for _, e := range t.entries {
 			if slices.Contains(existing[t.pattern], e) {
-				fmt.Fprintf(c.out, "Acl (pattern=%s, entry=%s) already exists.\n", patternText(t.pattern), entryText(e))
+				fmt.Fprintf(c.env.Out, "Acl (pattern=%s, entry=%s) already exists.\n", patternText(t.pattern), entryText(e))
 			} else {
 				added = append(added, e)
 			}
@@ -132,7 +131,7 @@ func (c *aclClient) add(ctx context.Context, targets []resourceACLs) error {
 		if len(added) == 0 {
 			continue
 		}
-		fmt.Fprintf(c.out, "Adding ACLs for resource `%s`: \n %s\n\n", patternText(t.pattern), entryLines(added))
+		fmt.Fprintf(c.env.Out, "Adding ACLs for resource `%s`: \n %s\n\n", patternText(t.pattern), entryLines(added))
 		if err := c.create(ctx, t.pattern, added); err != nil {
 			return err
 		}
@@ -224,28 +223,32 @@ func (c *aclClient) list(
 	if len(targets) == 0 {
 		targets = []resourceACLs{{pattern: acl.Pattern{Resource: acl.AnyResource, Type: acl.AnyPattern}}}
 	}
-	all := map[string][]acl.Entry{}
+	all := map[acl.Pattern][]acl.Entry{}
 	for _, t := range targets {
 		found, err := c.describe(ctx, t.pattern)
 		if err != nil {
 			return err
 		}
-		for p, entries := range found {
-			all[patternText(p)] = entries
-		}
+		maps.Copy(all, found)
 	}
-	printACLs(c.out, "Current ACLs for resource `%s`:\n%s\n\n", all, principals)
+	printACLs(c.env, "Current ACLs for resource `%s`:\n%s\n\n", all, principals)
 	return nil
 }
 
-// printACLs prints ACLs. all maps the text of a resource pattern to its entries, and format is a Printf
+// printACLs prints ACLs. all maps each resource pattern to its entries, and format is a Printf
 // format that takes the pattern and then the entries. If principals are given, printACLs prints a section for
 // each, with only that principal's entries.
-func printACLs(out io.Writer, format string, all map[string][]acl.Entry, principals []principal.Principal) {
+func printACLs(
+	env *cli.Env, format string, all map[acl.Pattern][]acl.Entry, principals []principal.Principal,
+) {
+	if env.WantsJSON() {
+		env.AddJSON(aclsJSON(all, principals)...)
+		return
+	}
 	printExcept := func(hide func(acl.Entry) bool) {
-		for _, pattern := range slices.Sorted(maps.Keys(all)) {
+		for _, pattern := range sortedPatterns(all) {
 			if entries := slices.DeleteFunc(slices.Clone(all[pattern]), hide); len(entries) > 0 {
-				fmt.Fprintf(out, format, pattern, entryLines(entries))
+				fmt.Fprintf(env.Out, format, patternText(pattern), entryLines(entries))
 			}
 		}
 	}
@@ -253,9 +256,14 @@ func printACLs(out io.Writer, format string, all map[string][]acl.Entry, princip
 		printExcept(func(acl.Entry) bool { return false })
 	}
 	for _, user := range principals {
-		fmt.Fprintf(out, "ACLs for principal `%s`\n", user)
+		fmt.Fprintf(env.Out, "ACLs for principal `%s`\n", user)
 		printExcept(func(e acl.Entry) bool { return e.Principal != user.String() })
 	}
+}
+
+func sortedPatterns(all map[acl.Pattern][]acl.Entry) []acl.Pattern {
+	byText := func(a, b acl.Pattern) int { return cmp.Compare(patternText(a), patternText(b)) }
+	return slices.SortedFunc(maps.Keys(all), byText)
 }
 
 func patternText(p acl.Pattern) string {

@@ -38,6 +38,7 @@ func aclSpec() *opt.Spec {
 		{Name: "idempotent", Help: "With --producer: also include IdempotentWrite on the cluster."},
 		{Name: "consumer", Help: "Shorthand for a consumer's ACLs: Read and Describe on topics, and Read on groups."},
 		{Name: "principal", Arity: opt.Optional, OnRepeat: opt.UseAll, Arg: "principal", Help: "With --list: list only the ACLs of this principal. Repeatable."},
+		cli.JSONFlag("list"),
 		{Name: "force", Help: "With --remove: do not ask for confirmation."},
 	}...)}
 }

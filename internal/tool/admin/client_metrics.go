@@ -35,6 +35,7 @@ func subscriptionsSpec() *opt.Spec {
 			{Name: "delete", Help: "Delete a subscription."},
 			{Name: "describe", Help: "Describe the subscription given by --name, or all subscriptions."},
 			{Name: "list", Help: "List the names of the subscriptions."},
+			cli.JSONFlag("list", "describe"),
 			opt.Target("name", "name", "The name of the subscription."),
 			{Name: "generate-name", Help: "With --alter: generate a random name for the subscription."},
 			opt.Value("interval", "ms", "The interval at which clients push metrics. An empty value restores the default."),
@@ -127,6 +128,11 @@ func (r *subscriptionsRun) run(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
+	case r.Has("list") && r.WantsJSON():
+		for _, n := range names {
+			r.AddJSON(cli.Object{"name": n})
+		}
+		return nil
 	case r.Has("list"):
 		fmt.Fprintln(r.Out, strings.Join(names, "\n"))
 		return nil
@@ -181,6 +187,10 @@ func (r *subscriptionsRun) describeSubscription(ctx context.Context, name string
 	for _, res := range resp.Resources {
 		if err := java.ErrorFor(res.ErrorCode, res.ErrorMessage); err != nil {
 			return err
+		}
+		if r.WantsJSON() {
+			r.AddJSON(resourceConfigsJSON(entity{kind: "client-metrics", name: name}, res.Configs, true))
+			continue
 		}
 		fmt.Fprintf(r.Out, "Client metrics configs for %s are:\n", name)
 		sort.Slice(res.Configs, func(i, j int) bool { return res.Configs[i].Name < res.Configs[j].Name })

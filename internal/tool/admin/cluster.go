@@ -32,8 +32,9 @@ func Cluster(env *cli.Env, args []string) int {
 	id := opt.Value("id", "id", "The ID of the node to unregister.").WithShort("i")
 	return env.RunSubcommands(args, &opt.Spec{About: "The Kafka cluster tool."}, []cli.Command{
 		{
-			Name: "cluster-id", Spec: &opt.Spec{About: "Get information about the ID of a cluster.", Flags: flags()},
-			Run: func(env *cli.Env, o *opt.Options) int { return runWithCluster(env, o, printClusterID) },
+			Name: "cluster-id",
+			Spec: &opt.Spec{About: "Get information about the ID of a cluster.", Flags: flags(cli.JSONFlag())},
+			Run:  func(env *cli.Env, o *opt.Options) int { return runWithCluster(env, o, printClusterID) },
 		},
 		{
 			Name: "unregister", Spec: &opt.Spec{About: "Unregister a broker.", Flags: flags(id)},
@@ -46,7 +47,7 @@ func Cluster(env *cli.Env, args []string) int {
 			Run:      func(env *cli.Env, o *opt.Options) int { return runWithCluster(env, o, unregisterController) },
 		},
 		{
-			Name: "list-endpoints", Spec: &opt.Spec{About: "List endpoints", Flags: flags(opt.Flag{
+			Name: "list-endpoints", Spec: &opt.Spec{About: "List endpoints", Flags: flags(cli.JSONFlag(), opt.Flag{
 				Name: "include-fenced-brokers",
 				Help: "Also list fenced brokers.",
 			})},
@@ -55,7 +56,7 @@ func Cluster(env *cli.Env, args []string) int {
 		{
 			Name: "api-versions", Spec: &opt.Spec{
 				About: "Get information about the api versions of the brokers or controllers.",
-				Flags: flags(),
+				Flags: flags(cli.JSONFlag()),
 			},
 			Run: func(env *cli.Env, o *opt.Options) int { return runWithCluster(env, o, printAPIVersions) },
 		},
@@ -174,7 +175,11 @@ func (c *clusterClient) describeCluster(
 
 func printClusterID(ctx context.Context, env *cli.Env, c *clusterClient, _ *opt.Options) error {
 	resp, err := c.describeCluster(ctx, false)
-	if err == nil {
+	switch {
+	case err != nil:
+	case env.WantsJSON():
+		env.AddJSON(cli.Object{"cluster_id": resp.ClusterID})
+	default:
 		fmt.Fprintf(env.Out, "Cluster ID: %s\n", resp.ClusterID)
 	}
 	return err
@@ -237,6 +242,12 @@ func listEndpoints(ctx context.Context, env *cli.Env, c *clusterClient, o *opt.O
 	if err != nil {
 		return err
 	}
+	if env.WantsJSON() {
+		for _, n := range resp.Brokers {
+			env.AddJSON(nodeJSON(&n))
+		}
+		return nil
+	}
 	hostWidth, rackWidth := 1, 10
 	for _, n := range resp.Brokers {
 		hostWidth, rackWidth = max(hostWidth, len(n.Host)), max(rackWidth, len(nullable.ValueOr(n.Rack, "null")))
@@ -268,6 +279,7 @@ func BrokerAPIVersions(env *cli.Env, args []string) int {
 	spec := &opt.Spec{About: "This tool helps to retrieve broker version information.", Flags: []opt.Flag{
 		opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to."),
 		opt.Value("command-config", "file", "Properties file for the admin client."),
+		cli.JSONFlag(),
 	}}
 	return kclient.RunAdmin(env, args, spec, []string{"bootstrap-server"},
 		func(ctx context.Context, env *cli.Env, client *kgo.Client, o *opt.Options) error {
@@ -284,7 +296,8 @@ func printAPIVersions(ctx context.Context, env *cli.Env, c *clusterClient, _ *op
 	}
 	for _, n := range nodes.Brokers {
 		address := net.JoinHostPort(n.Host, strconv.Itoa(int(n.Port)))
-		fmt.Fprintf(env.Out, "%s (id: %d rack: %s isFenced: %t) -> ", address, n.NodeID, nullable.ValueOr(n.Rack, "null"), n.IsFenced)
+		heading := fmt.Sprintf("%s (id: %d rack: %s isFenced: %t)", address, n.NodeID,
+			nullable.ValueOr(n.Rack, "null"), n.IsFenced)
 		node := kmsg.Requestor(c.Broker(int(n.NodeID)))
 		if c.toControllers {
 			if node, err = kclient.UseOnlySeed(c.Client, address); err != nil {
@@ -294,10 +307,14 @@ func printAPIVersions(ctx context.Context, env *cli.Env, c *clusterClient, _ *op
 		resp, err := kclient.RequestAPIVersions(ctx, node)
 		if err != nil {
 			env.MarkIncomplete()
-			fmt.Fprintf(env.Out, "ERROR: %s\n", java.Throwable(err, "apiVersions"))
+			fmt.Fprintf(env.Out, "%s -> ERROR: %s\n", heading, java.Throwable(err, "apiVersions"))
 			continue
 		}
-		fmt.Fprintf(env.Out, "(\n\t%s\n)\n", strings.Join(formatAPIVersions(resp.ApiKeys), ",\n\t"))
+		if env.WantsJSON() {
+			env.AddJSON(apiVersionsJSON(&n, resp.ApiKeys))
+			continue
+		}
+		fmt.Fprintf(env.Out, "%s -> (\n\t%s\n)\n", heading, strings.Join(formatAPIVersions(resp.ApiKeys), ",\n\t"))
 	}
 	return nil
 }

@@ -29,6 +29,7 @@ func configsSpec() *opt.Spec {
 			opt.Value("command-config", "file", "Properties file for the admin client."),
 			{Name: "describe", Help: "Show an entity's configuration."},
 			{Name: "all", Help: "With --describe: show all configs, including static and default values."},
+			cli.JSONFlag("describe"),
 			{Name: "alter", Help: "Change an entity's configuration."},
 			opt.Values("add-config", "k=v,k=[v,v]", "Comma-separated list of configs to set. Enclose a value that contains commas in square brackets."),
 			opt.Target("add-config-file", "file", "Properties file with the configs to set."),

@@ -195,6 +195,10 @@ func (c *configsRun) describeQuotas(ctx context.Context) error {
 		return err
 	}
 	for i := range entries {
+		if c.WantsJSON() {
+			c.AddJSON(quotasJSON(&entries[i]))
+			continue
+		}
 		fmt.Fprintln(c.Out, quotaLine(&entries[i]))
 	}
 	if e := c.entities[0]; len(c.entities) == 1 && e.kind == "users" && !e.isDefault {
@@ -268,9 +272,15 @@ func describeScram(ctx context.Context, env *cli.Env, server kmsg.Requestor, e e
 			continue
 		}
 		var all []string
+		values := cli.Object{}
 		for _, i := range r.CredentialInfos {
 			name := map[int8]string{1: "SCRAM-SHA-256", 2: "SCRAM-SHA-512"}[i.Mechanism]
 			all = append(all, fmt.Sprintf("%s=iterations=%d", name, i.Iterations))
+			values[name] = fmt.Sprint("iterations=", i.Iterations)
+		}
+		if env.WantsJSON() {
+			env.AddJSON(cli.Object{"entity": cli.Object{"users": r.User}, "configs": values})
+			continue
 		}
 		fmt.Fprintf(env.Out, "SCRAM credential configs for user-principal '%s' are %s\n",
 			r.User, strings.Join(all, ", "))

@@ -245,6 +245,10 @@ func (c *configsRun) describeResourceConfigs(ctx context.Context, e entity) erro
 		if err := java.ErrorFor(r.ErrorCode, r.ErrorMessage); err != nil {
 			return err
 		}
+		if c.WantsJSON() {
+			c.AddJSON(resourceConfigsJSON(e, r.Configs, c.Has("all")))
+			continue
+		}
 		c.printHeading(e)
 		sort.Slice(r.Configs, func(i, j int) bool { return r.Configs[i].Name < r.Configs[j].Name })
 		for i := range r.Configs {

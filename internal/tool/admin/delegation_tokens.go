@@ -28,6 +28,7 @@ func tokenSpec() *opt.Spec {
 			{Name: "renew", Help: "Renew a token. Requires --hmac and --renew-time-period."},
 			{Name: "expire", Help: "Expire a token. Requires --hmac and --expiry-time-period."},
 			{Name: "describe", Help: "List the tokens that you are authorized to describe."},
+			cli.JSONFlag("describe"),
 			opt.Values("owner-principal", "principal", "The owner of the new token, or of the tokens to list."),
 			opt.Values("renewer-principal", "principal", "A principal, other than the owner, that may renew the new token. Repeatable."),
 			opt.Value("max-life-time-period", "ms", "The maximum lifetime of the new token; -1 uses the server's limit."),
@@ -187,6 +188,12 @@ func describeTokens(ctx context.Context, env *cli.Env, c *clusterClient, o *opt.
 	resp, err := req.RequestWith(ctx, c)
 	if err != nil {
 		return err
+	}
+	if env.WantsJSON() {
+		for _, token := range resp.TokenDetails {
+			env.AddJSON(tokenJSON(&token))
+		}
+		return java.ErrorFor(resp.ErrorCode, nil)
 	}
 	if resp.ErrorCode == 0 {
 		fmt.Fprintf(env.Out, "Total number of tokens : %d", len(resp.TokenDetails))

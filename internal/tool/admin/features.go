@@ -29,6 +29,7 @@ func Features(env *cli.Env, args []string) int {
 	return env.RunSubcommands(args, global, append(featureChangeCommands(), []cli.Command{
 		{
 			Name: "describe", Spec: &opt.Spec{About: "Describes the current active feature flags.", Flags: []opt.Flag{
+				cli.JSONFlag(),
 				opt.Value("node-id", "id", "The ID of the node to query."),
 			}},
 			Run: func(env *cli.Env, o *opt.Options) int { return runWithCluster(env, o, describeFeatures) },
@@ -90,6 +91,13 @@ func describeFeatures(ctx context.Context, env *cli.Env, c *clusterClient, o *op
 				return meta.MetadataVersionName(n)
 			}
 			return strconv.Itoa(int(n))
+		}
+		if env.WantsJSON() {
+			env.AddJSON(cli.Object{
+				"name": f.Name, "min_level": f.MinVersion, "max_level": f.MaxVersion, "level": finalized[f.Name],
+				"level_name": level(finalized[f.Name]), "epoch": cli.NullIfNegative(resp.FinalizedFeaturesEpoch),
+			})
+			continue
 		}
 		fmt.Fprintf(env.Out, "Feature: %-40s  SupportedMinVersion: %-15s  SupportedMaxVersion: %-15s  FinalizedVersionLevel: %-15s  Epoch: %s\n", f.Name, level(f.MinVersion), level(f.MaxVersion),
 			level(finalized[f.Name]), epoch)

@@ -28,6 +28,7 @@ func getOffsetsSpec() *opt.Spec {
 		opt.Value("partitions", "p,p,...", "Comma-separated list of partitions (default: all)."),
 		opt.Value("time", "time", "The offset to get: a timestamp in milliseconds, or one of latest (-1, the default), earliest (-2), max-timestamp (-3), earliest-local (-4), latest-tiered (-5) and earliest-pending-upload (-6)."),
 		opt.Value("command-config", "file", "Properties file for the admin client."),
+		cli.JSONFlag(),
 		{Name: "exclude-internal-topics", Help: "Exclude internal topics."},
 	}}
 }
@@ -209,6 +210,10 @@ func writeOffsets(ctx context.Context, env *cli.Env, client *kgo.Client, parts [
 	}
 	for _, p := range parts {
 		if l := listed[p.Topic][p.Partition]; l.Err == nil && l.Offset >= 0 {
+			if env.WantsJSON() {
+				env.AddJSON(cli.Object{"topic": p.Topic, "partition": p.Partition, "offset": l.Offset})
+				continue
+			}
 			fmt.Fprintf(env.Out, "%s:%d:%d\n", p.Topic, p.Partition, l.Offset)
 		}
 	}

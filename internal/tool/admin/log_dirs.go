@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strconv"
@@ -25,6 +26,7 @@ func logDirsSpec() *opt.Spec {
 			opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to."),
 			opt.Value("command-config", "file", "Properties file for the admin client."),
 			{Name: "describe", Help: "REQUIRED: describe the log directories."},
+			cli.JSONFlag(),
 			opt.Value("topic-list", "topic,...", "Comma-separated list of topics to describe (default: all)."),
 			opt.Value("broker-list", "id,...", "Comma-separated list of the IDs of the brokers to query (default: all)."),
 		},
@@ -68,10 +70,20 @@ func describeLogDirs(ctx context.Context, env *cli.Env, client *kgo.Client, o *o
 	}
 	slices.Sort(ids)
 	ids = slices.Compact(ids)
-	fmt.Fprintln(env.Out, "Querying brokers for log directories information")
+	if !env.WantsJSON() {
+		fmt.Fprintln(env.Out, "Querying brokers for log directories information")
+	}
 	topics := strings.FieldsFunc(o.ValueOr("topic-list", ""), func(c rune) bool { return c == ',' })
 	text, err := logDirsJSON(ctx, client, ids, topics)
 	if err != nil {
+		return err
+	}
+	if env.WantsJSON() {
+		var document struct{ Brokers []cli.Object }
+		decoder := json.NewDecoder(strings.NewReader(text))
+		decoder.UseNumber()
+		err := decoder.Decode(&document)
+		env.AddJSON(document.Brokers...)
 		return err
 	}
 	fmt.Fprintf(env.Out, "Received log directory information from brokers %s\n%s\n", cli.JoinIDs(ids), text)

@@ -28,6 +28,7 @@ func MetadataQuorum(env *cli.Env, args []string) int {
 			Name: "describe", Spec: &opt.Spec{About: "Describe the metadata quorum info", Flags: []opt.Flag{
 				{Name: "status", Help: "Show a summary of the quorum."},
 				{Name: "replication", Help: "Show the log end offset and lag of each replica."},
+				cli.JSONFlag(),
 				{Name: "human-readable", Help: "With --replication: show elapsed times instead of timestamps."},
 			}},
 			Run: func(env *cli.Env, o *opt.Options) int {
@@ -168,6 +169,15 @@ func printQuorum(env *cli.Env, q *quorumView, clusterID string) {
 	default:
 		lagMs = leader.LastCaughtUpTimestamp - slowest.LastCaughtUpTimestamp
 	}
+	if env.WantsJSON() {
+		env.AddJSON(cli.Object{
+			"cluster_id": clusterID, "leader_id": q.LeaderID, "leader_epoch": q.LeaderEpoch,
+			"high_watermark": q.HighWatermark, "max_follower_lag": leader.LogEndOffset - slowest.LogEndOffset,
+			"max_follower_lag_time_ms": cli.NullIfNegative(lagMs),
+			"voters":                   q.replicasJSON(q.CurrentVoters), "observers": q.replicasJSON(q.Observers),
+		})
+		return
+	}
 	for _, line := range []struct {
 		name  string
 		value any
@@ -213,9 +223,12 @@ func (q *quorumView) formatReplicas(list []quorumReplica) string {
 func printReplication(env *cli.Env, q *quorumView, readable bool) {
 	leader := q.leader()
 	now := time.Now().UnixMilli()
-	formatTime := func(ms int64) string {
+	formatTime := func(ms int64) any {
+		if env.WantsJSON() {
+			return cli.NullIfNegative(ms)
+		}
 		if !readable || ms < 0 {
-			return strconv.FormatInt(ms, 10)
+			return ms
 		}
 		return fmt.Sprintf("%d ms ago", max(now-ms, 0))
 	}
@@ -224,7 +237,7 @@ func printReplication(env *cli.Env, q *quorumView, readable bool) {
 	}}
 	add := func(r quorumReplica, status string) {
 		rows = append(rows, []any{
-			r.ReplicaID, meta.UUID(r.ReplicaDirectoryID), r.LogEndOffset, leader.LogEndOffset - r.LogEndOffset,
+			r.ReplicaID, cli.FormatUUID(r.ReplicaDirectoryID), r.LogEndOffset, leader.LogEndOffset - r.LogEndOffset,
 			formatTime(r.LastFetchTimestamp), formatTime(r.LastCaughtUpTimestamp), status,
 		})
 	}

@@ -28,6 +28,7 @@ func reassignSpec() *opt.Spec {
 			{Name: "verify", Help: "Show the status of the reassignment in --reassignment-json-file. If it is complete, remove the throttles."},
 			{Name: "cancel", Help: "Cancel the reassignment in --reassignment-json-file."},
 			{Name: "list", Help: "List the reassignments in progress."},
+			cli.JSONFlag("list"),
 			opt.Target("reassignment-json-file", "file",
 				"JSON file with the target assignment. Format: {\"version\": 1, \"partitions\": [{\"topic\": \"foo\", \"partition\": 1, \"replicas\": [1, 2], \"log_dirs\": [\"/data/b\", \"any\"]}]}. "+
 					"log_dirs is optional; a path moves the replica to that log directory of its broker."),
@@ -84,7 +85,7 @@ var reassignActions = []reassignAction{
 	},
 	{
 		"list", nil,
-		[]string{"bootstrap-server", "bootstrap-controller", "command-config"},
+		[]string{"bootstrap-server", "bootstrap-controller", "command-config", "json"},
 		(*reassignRun).list,
 	},
 }
@@ -219,6 +220,15 @@ func (r *reassignRun) list(ctx context.Context) error {
 	all, err := r.activeReassignments(ctx)
 	if err != nil {
 		return err
+	}
+	if r.WantsJSON() {
+		for _, p := range sortedPartitions(all) {
+			r.AddJSON(cli.Object{
+				"topic": p.topic, "partition": p.number,
+				"replicas": all[p].Replicas, "adding": all[p].AddingReplicas, "removing": all[p].RemovingReplicas,
+			})
+		}
+		return nil
 	}
 	if len(all) == 0 {
 		fmt.Fprintln(r.Out, "No partition reassignments found.")

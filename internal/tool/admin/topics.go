@@ -14,6 +14,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/security/javaregex"
+	"github.com/kalda/kalda/internal/tool/balance"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/java"
 	"github.com/kalda/kalda/internal/tool/kclient"
@@ -29,16 +30,21 @@ func topicsSpec() *opt.Spec {
 		{Name: "force", Help: "Ignored; accepted for compatibility."},
 		opt.Value("command-config", "file", "Properties file for the admin client."),
 		{Name: "list", Help: "List the topics."},
+		cli.JSONFlag("list", "describe"),
 		{Name: "create", Help: "Create a topic."},
 		{Name: "delete", Help: "Delete topics."},
-		{Name: "alter", Help: "Add partitions to topics. To change their configuration, use kafka-configs."},
+		{Name: "alter", Help: "Add partitions to topics, or change their replication factor. To change their configuration, use kafka-configs."},
 		{Name: "describe", Help: "Show partitions, replicas and configuration."},
 		opt.Target("topic", "topic", "The topic name. With any action but --create, it is a regular expression."),
 		opt.Value("topic-id", "id", withDescribe+"select the topic by its ID."),
 		opt.Values("config", "name=value", "With --create, or with --zookeeper --alter: a config to set on the topic. Repeatable."),
 		opt.Values("delete-config", "name", "With --zookeeper --alter: a config to remove."),
 		opt.Value("partitions", "number", "The number of partitions of the new topic or, with --alter, the new total."),
-		opt.Value("replication-factor", "number", "The number of replicas of each partition."),
+		opt.Value("replication-factor", "number", "The number of replicas of each partition. With --alter, the command moves replicas and waits for that. If it is interrupted, run it again."),
+		{
+			Name: "throttle", Arity: opt.Required, Arg: "bytes/s", NeedsOneOf: []string{"alter"},
+			Help: "With --alter --replication-factor: the rate at which a broker copies replicas, as in kalda balance.",
+		},
 		opt.Value("replica-assignment", "id:id,id:id,...", "Comma-separated list of partitions, each a colon-separated list of broker IDs."),
 		{Name: "under-replicated-partitions", Help: withDescribe + "show only partitions that have out-of-sync replicas."},
 		{Name: "unavailable-partitions", Help: withDescribe + "show only partitions without a live leader."},
@@ -144,7 +150,7 @@ func checkTopicsOptions(o *opt.Options) error {
 		if o.Has("config") {
 			return cli.Usagef("Option combination \"[[bootstrap-server], [config]]\" can't be used with option \"[alter]\" (To alter topic configurations, the kafka-configs tool can be used.)")
 		}
-		if err := o.Require("partitions"); err != nil {
+		if err := o.Require("partitions"); err != nil && !o.Has("replication-factor") {
 			return cli.AsUsageError(err)
 		}
 	}
@@ -161,7 +167,10 @@ func checkTopicsConflicts(o *opt.Options) error {
 	exclude("config", "list", "describe", "delete")
 	exclude("delete-config", "list", "describe", "delete", "create")
 	exclude("partitions", "describe", "list", "delete")
-	exclude("replication-factor", "alter", "describe", "list", "delete")
+	exclude("replication-factor", "describe", "list", "delete")
+	if o.Has("alter") {
+		exclude("replication-factor", "partitions", "replica-assignment", "zookeeper")
+	}
 	exclude("replica-assignment", "list", "describe", "delete")
 	if o.Has("create") {
 		exclude("replica-assignment", "partitions", "replication-factor")
@@ -393,6 +402,12 @@ func (t *topicsRun) list(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if t.WantsJSON() {
+		for _, name := range names {
+			t.AddJSON(topicNameJSON(name))
+		}
+		return nil
+	}
 	fmt.Fprintln(t.Out, strings.Join(names, "\n"))
 	return nil
 }
@@ -426,6 +441,9 @@ func (t *topicsRun) alter(ctx context.Context) error {
 	names, err := t.requireMatchingTopics(ctx)
 	if err != nil || len(names) == 0 {
 		return err
+	}
+	if t.Has("replication-factor") {
+		return balance.ChangeFactor(t.Env, t.Options, t.client, names)
 	}
 	count, err := t.Int("partitions", -1)
 	if err != nil {

@@ -266,8 +266,11 @@ func liveBrokers(ctx context.Context, client *kgo.Client) (map[int32]bool, error
 
 // printTopic prints the topic's header line, its partitions, or both, depending on the filter options.
 func (t *topicsRun) printTopic(v *topicView, live map[int32]bool) {
-	filtered := t.Has("under-replicated-partitions", "unavailable-partitions",
-		"under-min-isr-partitions", "at-min-isr-partitions")
+	if t.WantsJSON() {
+		t.addTopicJSON(v, v.overridesJSON(), live)
+		return
+	}
+	filtered := t.filtersPartitions()
 	overrides := v.formatOverrides()
 	onlyOverrides := t.Has("topics-with-overrides")
 	if !filtered && (!onlyOverrides || overrides != "") {
@@ -282,6 +285,11 @@ func (t *topicsRun) printTopic(v *topicView, live map[int32]bool) {
 			writePartition(t.Out, v.name, p)
 		}
 	}
+}
+
+func (t *topicsRun) filtersPartitions() bool {
+	return t.Has("under-replicated-partitions", "unavailable-partitions",
+		"under-min-isr-partitions", "at-min-isr-partitions")
 }
 
 func (t *topicsRun) matchesFilter(v *topicView, p *partitionView, live map[int32]bool) bool {

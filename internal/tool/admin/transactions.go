@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -48,13 +47,13 @@ func txnCommands() []cli.Command {
 		}
 	}
 	return []cli.Command{
-		command("list", "List transactions.", (*txnRun).list, nil,
+		command("list", "List transactions.", (*txnRun).list, nil, cli.JSONFlag(),
 			opt.Value("duration-filter", "ms", "List only transactions that have been running for longer than this; a negative value lists all."),
 			opt.Value("transactional-id-pattern", "regex", "List only transactions whose transactional ID matches this regular expression.")),
 		command("describe", "Describe the state of an active transactional-id.", (*txnRun).describe,
-			[]string{"transactional-id"}, opt.Value("transactional-id", "id", "The transactional ID.")),
+			[]string{"transactional-id"}, opt.Value("transactional-id", "id", "The transactional ID."), cli.JSONFlag()),
 		command("describe-producers", "Describe the producers of a partition.", (*txnRun).describeProducers,
-			[]string{"partition", "topic"}, broker, topic, partition),
+			[]string{"partition", "topic"}, broker, topic, partition, cli.JSONFlag()),
 		command("abort", "Abort a hanging transaction.", (*txnRun).abort, []string{"partition", "topic"},
 			topic, partition,
 			opt.Value("start-offset", "offset", "The first offset of the transaction. This identifies it on brokers 3.0 and later."),
@@ -63,7 +62,7 @@ func txnCommands() []cli.Command {
 			opt.Value("coordinator-epoch", "epoch", "With --producer-id: the coordinator epoch.")),
 		command("find-hanging", "Find hanging transactions.", (*txnRun).findHanging, nil, broker,
 			opt.Value("max-transaction-timeout", "minutes", "Consider only transactions that have been idle for longer than this (default: 15)."),
-			topic, partition),
+			topic, partition, cli.JSONFlag()),
 		command("forceTerminateTransaction", "Force abort an ongoing transaction on transactionalId",
 			(*txnRun).terminate, []string{"transactionalId"},
 			opt.Value("transactionalId", "id", "The transactional ID.")),
@@ -202,7 +201,7 @@ func (t *txnRun) describe(ctx context.Context) error {
 		case x.ErrorCode != 0:
 			return fmt.Errorf("DescribeTransactions request for transactionalId `%s` failed due to unexpected error", id)
 		}
-		start, duration := any("None"), any("None")
+		start, duration := any(none{}), any(none{})
 		if x.StartTimestamp >= 0 {
 			start, duration = x.StartTimestamp, time.Now().UnixMilli()-x.StartTimestamp
 		}
@@ -214,7 +213,7 @@ func (t *txnRun) describe(ctx context.Context) error {
 		}
 		rows = append(rows, []any{
 			coordinator, id, x.ProducerID, x.ProducerEpoch, x.State, x.TimeoutMillis, start,
-			duration, strings.Join(parts, ","),
+			duration, commaList(parts),
 		})
 		return nil
 	})
@@ -254,6 +253,10 @@ func (t *txnRun) terminate(ctx context.Context) error {
 
 // printTable prints rows, with each cell padded to the width of its column and followed by a tab.
 func printTable(env *cli.Env, rows [][]any) {
+	if env.WantsJSON() {
+		env.AddJSON(tableJSON(rows)...)
+		return
+	}
 	widths := make([]int, len(rows[0]))
 	for _, r := range rows {
 		for i, cell := range r {

@@ -85,7 +85,7 @@ func (t *txnRun) describeProducers(ctx context.Context) error {
 	parts := kclient.TopicPartitions{topic: {n}}
 	err = t.fetchProducers(ctx, parts, func(_ string, _ int32, all []activeProducer) {
 		for _, p := range all {
-			start := any("None")
+			start := any(none{})
 			if p.CurrentTxnStartOffset >= 0 {
 				start = p.CurrentTxnStartOffset
 			}

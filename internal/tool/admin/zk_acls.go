@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"maps"
 	"slices"
 	"strings"
 
@@ -23,7 +23,7 @@ import (
 // zkACLs is one run of kafka-acls --authorizer-properties.
 type zkACLs struct {
 	*kafkazk.Client
-	out   io.Writer
+	env   *cli.Env
 	tree  znode.Tree  // the ACL znodes, as load last read them
 	image *meta.Image // the same ACLs, decoded
 }
@@ -49,7 +49,7 @@ func aclsOnZooKeeper(ctx context.Context, env *cli.Env, o *opt.Options, targets 
 	if secure, set := properties["zookeeper.set.acl"]; set {
 		client.Secure = !strings.EqualFold(secure, "false")
 	}
-	z := &zkACLs{Client: client, out: env.Out}
+	z := &zkACLs{Client: client, env: env}
 	change := z.remove
 	if o.Has("add") {
 		change = z.add
@@ -92,7 +92,7 @@ func (z *zkACLs) find(p acl.Pattern) map[acl.Pattern][]acl.Entry {
 }
 
 func (z *zkACLs) add(ctx context.Context, t resourceACLs) error {
-	fmt.Fprintf(z.out, "Adding ACLs for resource `%s`: \n %s \n\n",
+	fmt.Fprintf(z.env.Out, "Adding ACLs for resource `%s`: \n %s \n\n",
 		patternText(t.pattern), entryLines(t.entries))
 	entries := z.find(t.pattern)[t.pattern]
 	for _, e := range t.entries {
@@ -150,12 +150,10 @@ func (z *zkACLs) list(o *opt.Options) error {
 	if len(patterns) == 0 {
 		patterns = []acl.Pattern{{Resource: acl.AnyResource, Type: acl.AnyPattern}}
 	}
-	all := map[string][]acl.Entry{}
+	all := map[acl.Pattern][]acl.Entry{}
 	for _, filter := range patterns {
-		for p, entries := range z.find(filter) {
-			all[patternText(p)] = entries
-		}
+		maps.Copy(all, z.find(filter))
 	}
-	printACLs(z.out, "Current ACLs for resource `%s`: \n %s \n\n", all, principals)
+	printACLs(z.env, "Current ACLs for resource `%s`: \n %s \n\n", all, principals)
 	return nil
 }

@@ -115,6 +115,14 @@ func (c zkConfigs) describe(ctx context.Context) error {
 	}
 	allUsers := selected == znode.Entity{Type: znode.Users} && !userAndClient
 	for _, e := range entities {
+		if c.WantsJSON() {
+			values, _, err := c.zk.readConfig(ctx, e)
+			if err != nil {
+				return err
+			}
+			c.AddJSON(cli.Object{"entity": znodeEntityJSON(e), "configs": znodeConfigJSON(values)})
+			continue
+		}
 		values, err := c.zk.formatConfig(ctx, e)
 		if err != nil {
 			return err

@@ -74,6 +74,8 @@ func (t *zkTopics) run(ctx context.Context, zk zkAdmin) error {
 	switch {
 	case t.Has("create"):
 		return t.create(ctx, pattern)
+	case t.WantsJSON():
+		action = t.addJSON
 	case t.Has("list"):
 		action = t.list
 	case t.Has("alter"):
@@ -98,6 +100,9 @@ func (t *zkTopics) parseConfigs() error {
 			return errConfigFormat
 		}
 		t.configs = append(t.configs, setting{strings.TrimSpace(key), strings.TrimSpace(value)})
+	}
+	if err := convertUnits(t.configs); err != nil {
+		return err
 	}
 	// "any" stands in for the topic's name, which Validate only requires to be non-empty.
 	refusal := t.zk.validator.Validate(config.ResourceTopic, "any", nil, toZnodeConfig(t.configs))
@@ -296,6 +301,26 @@ func (t *zkTopics) describe(ctx context.Context, name string) error {
 			fmt.Fprintln(t.Out, p.format(name)+deletionSuffix)
 		}
 	}
+	return nil
+}
+
+// addJSON lists or describes a topic in the same form as with --bootstrap-server.
+func (t *zkTopics) addJSON(ctx context.Context, name string) error {
+	if t.Has("list") {
+		t.AddJSON(topicNameJSON(name))
+		return nil
+	}
+	view, err := t.readTopicView(ctx, name)
+	values, _, configErr := t.zk.readConfig(ctx, znode.Entity{Type: znode.Topics, Name: name})
+	if err := cmp.Or(err, configErr); err != nil {
+		return err
+	}
+	live := map[int32]bool{}
+	for _, id := range brokerIDs(t.brokers) {
+		live[id] = true
+	}
+	run := &topicsRun{Env: t.Env, Options: t.Options}
+	run.addTopicJSON(view, znodeConfigJSON(values), live)
 	return nil
 }
 

@@ -59,6 +59,7 @@ func runCommand(env *cli.Env, args []string, about string, flags []opt.Flag,
 	if len(o.Positional) > 0 {
 		return env.PrintUsageError(spec, fmt.Sprintf("Unexpected argument %q.", o.Positional[0]))
 	}
+	env.StartJSON(spec, o)
 	c := &commandRun{Options: o, env: env, out: cli.NewProgressLine(env.Out)}
 	err = do(c, context.Background())
 	c.out.End()

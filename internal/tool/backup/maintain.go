@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -31,7 +32,8 @@ func urlFlagsAnd(more ...opt.Flag) []opt.Flag {
 }
 
 func listFlags() []opt.Flag {
-	return urlFlagsAnd(opt.Value("backup", "id", "List the topics of this backup, which may be `latest`."))
+	return urlFlagsAnd(cli.JSONFlag(),
+		opt.Value("backup", "id", "List the topics of this backup, which may be `latest`."))
 }
 
 func verifyFlags() []opt.Flag {
@@ -60,7 +62,11 @@ func (c *commandRun) list(ctx context.Context) error {
 		return err
 	}
 	inventory := repo.NewInventory()
-	table := tabwriter.NewWriter(c.env.Out, 0, 0, 2, ' ', 0)
+	text, addJSON := c.env.Out, func(...cli.Object) {}
+	if c.env.WantsJSON() {
+		text, addJSON = io.Discard, c.env.AddJSON
+	}
+	table := tabwriter.NewWriter(text, 0, 0, 2, ' ', 0)
 	if id != "" {
 		m, err := repo.Manifest(ctx, id)
 		if err != nil {
@@ -73,6 +79,10 @@ func (c *commandRun) list(ctx context.Context) error {
 		fmt.Fprintln(table, "TOPIC\tPARTITIONS\tOFFSETS\tGROUPS\tSTATE")
 		for _, t := range m.Topics {
 			n := count(t)
+			addJSON(cli.Object{
+				"topic": t.Name, "partitions": n.partitions, "offsets": n.offsets, "groups": n.groups,
+				"state": stateOf(stored, t),
+			})
 			fmt.Fprintf(table, "%s\t%d\t%d\t%d\t%s\n", t.Name, n.partitions, n.offsets, n.groups, stateOf(stored, t))
 		}
 		for _, omission := range m.Omissions {
@@ -94,10 +104,15 @@ func (c *commandRun) list(ctx context.Context) error {
 			}
 			fmt.Fprintf(table, "%s\t%s\t%d\t%s\t%s\n", id, m.Time.Format(time.RFC3339), len(m.Topics),
 				cli.FormatBytes(m.NewBytes), state)
+			addJSON(cli.Object{
+				"id": id, "began": m.Time, "topics": len(m.Topics), "added_bytes": m.NewBytes, "state": state,
+			})
 		case errors.Is(err, backup.ErrUnfinished):
 			fmt.Fprintf(table, "%s\t-\t-\t-\tunfinished\n", id)
+			addJSON(cli.Object{"id": id, "state": "unfinished"})
 		default:
 			fmt.Fprintf(table, "%s\t-\t-\t-\tunreadable\n", id)
+			addJSON(cli.Object{"id": id, "state": "unreadable"})
 			c.problem(err.Error())
 		}
 	})

@@ -65,6 +65,7 @@ func (g *groupsRun) describe(ctx context.Context) error {
 // a group, such as groupView. Has reports whether any of the command-line options was given.
 type groupPrinter[V any] interface {
 	Has(options ...string) bool
+	addGroupJSON(context.Context, *V) error
 	showMembers(*V)
 	showState(*V)
 	showOffsets(context.Context, *V) error
@@ -75,6 +76,10 @@ func showGroups[V any](ctx context.Context, g groupPrinter[V], views []V) error 
 	for i := range views {
 		v := &views[i]
 		switch {
+		case g.Has("json"):
+			if err := g.addGroupJSON(ctx, v); err != nil {
+				return err
+			}
 		case g.Has("members"):
 			g.showMembers(v)
 		case g.Has("state"):

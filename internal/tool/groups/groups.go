@@ -35,6 +35,7 @@ func groupToolSpec(kind string, omitted ...string) *opt.Spec {
 		opt.Value("timeout", "ms", "The time limit for all of the command's requests together. It starts once a bootstrap server has answered (default: 30000)."),
 		{Name: "list", Help: "List the " + kind + " groups."},
 		{Name: "describe", Help: "Describe groups: their offsets and lag, their members, or their state."},
+		cli.JSONFlag("list", "describe"),
 		{Name: "delete", Help: "Delete groups. They must have no active members."},
 		{Name: "delete-offsets", Help: "Delete a group's offsets for the given topics."},
 		{Name: "reset-offsets", Help: "Reset the offsets of groups. They must have no active members."},
@@ -403,6 +404,10 @@ func (g *groupsRun) list(ctx context.Context) error {
 	groups, err := g.listConsumerGroups(ctx, types, states)
 	if err != nil {
 		return err
+	}
+	if g.WantsJSON() {
+		g.AddJSON(listingJSON(groups)...)
+		return nil
 	}
 	showType, showState := g.Has("type"), g.Has("state")
 	if !showType && !showState {

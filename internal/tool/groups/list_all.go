@@ -22,6 +22,7 @@ func ListAllGroups(env *cli.Env, args []string) int {
 		opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to connect to."),
 		opt.Value("command-config", "file", "Properties file for the admin client."),
 		{Name: "list", Help: "List the groups."},
+		cli.JSONFlag(),
 		opt.Value("group-type", "type", "List only groups of this type: classic, consumer, share or streams."),
 		opt.Value("protocol", "protocol", "List only groups with this protocol type."),
 		{Name: "consumer", Help: "List only consumer groups, including classic and simple consumer groups."},
@@ -108,6 +109,12 @@ func allGroups(ctx context.Context, client *kgo.Client) ([]listedGroup, error) {
 }
 
 func printGroups(env *cli.Env, groups []listedGroup) {
+	if env.WantsJSON() {
+		for _, g := range groups {
+			env.AddJSON(cli.Object{"group": g.id, "type": g.kind, "protocol": g.protocol})
+		}
+		return
+	}
 	width := 20
 	for _, g := range groups {
 		width = max(width, len(g.id))

@@ -35,6 +35,10 @@ func (g *groupsRun) printGroupsOfKind(
 	if err != nil {
 		return err
 	}
+	if g.WantsJSON() {
+		g.AddJSON(listingJSON(groups)...)
+		return nil
+	}
 	width := 15
 	for _, l := range groups {
 		width = max(width, len(l.Group))

@@ -101,6 +101,8 @@ func (g *streamsRun) describe(ctx context.Context) error {
 		switch {
 		case err != nil:
 			return err
+		case g.WantsJSON():
+			firstErr = cmp.Or(firstErr, g.addGroupJSON(ctx, v))
 		case g.Has("topology"):
 			firstErr = cmp.Or(firstErr, g.showTopology(v))
 		case g.Has("state"):

@@ -58,8 +58,9 @@ type Config struct {
 
 // Cluster is the cluster as one user sees it. It is safe for concurrent use.
 type Cluster struct {
-	pool *Pool
-	user *authorizer.Session // nil for the node itself
+	pool   *Pool
+	user   *authorizer.Session // nil for the node itself
+	client *clientRoutes       // nil inside a node; see ForClient
 
 	mu      sync.Mutex
 	brokers map[meta.NodeID]*link
@@ -92,6 +93,9 @@ func IsDenial(err error) bool {
 func (c *Cluster) broker(id meta.NodeID) kmsg.Requestor {
 	if id == meta.NoNode {
 		return unavailable{kerr.LeaderNotAvailable}
+	}
+	if c.client != nil {
+		return c.client.broker(int32(id))
 	}
 	if c.user != nil && id != c.pool.cfg.Self {
 		if err := c.pool.CheckACLs(); err != nil {

@@ -52,14 +52,18 @@ func (m *Member) assign(topic string, indexes []int32) {
 
 // Groups lists the groups of all coordinators that answer, by name.
 func (c *Cluster) Groups(ctx context.Context) ([]*Group, error) {
-	offsets := c.Image().Topic("__consumer_offsets")
-	if offsets == nil {
-		return nil, nil
+	var coordinators []meta.NodeID
+	if offsets := c.Image().Topic("__consumer_offsets"); offsets != nil {
+		for _, p := range offsets.Partitions {
+			coordinators = append(coordinators, p.Leader)
+		}
+	} else if c.client != nil { // The topic may be hidden from the user.
+		coordinators = c.client.running
 	}
 	var groups []*Group
 	var mu sync.Mutex
-	leader := func(p *meta.Partition) meta.NodeID { return p.Leader }
-	err := scatter(offsets.Partitions, leader, func(id meta.NodeID, _ []*meta.Partition) error {
+	itself := func(id meta.NodeID) meta.NodeID { return id }
+	err := scatter(coordinators, itself, func(id meta.NodeID, _ []meta.NodeID) error {
 		resp, err := kmsg.NewPtrListGroupsRequest().RequestWith(ctx, c.broker(id))
 		if err != nil {
 			return err
