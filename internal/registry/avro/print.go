@@ -16,7 +16,7 @@ const (
 	canonicalForm  form = iota // Java's Schema.toString; not the specification's Parsing Canonical Form
 	normalizedForm             // with full names, the name first, and sorted properties and aliases
 	structuralForm             // normalized, with imported types written out, and with "record" for "error"
-	looseForm                  // structural, with the default 1 of a double as 1.0, and without a type's empty doc
+	looseForm                  // structural, with a double's default 1 as 1.0, and without a type's empty doc
 	essentialForm              // only what two definitions of one name must agree on
 )
 
