@@ -214,6 +214,7 @@ func (n *Node) build() error {
 		n.security.Secure(&w.Listeners[i])
 	}
 	w.Log, w.Metrics, w.Network = n.logs.Named("network"), &n.metrics.wire, n.network
+	w.Clients = &n.metrics.broker.Recent
 	if n.broker != nil {
 		w.Quotas = n.broker.Quotas()
 	}

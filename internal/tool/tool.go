@@ -12,6 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/balance"
 	"github.com/kalda/kalda/internal/tool/canstop"
 	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/clients"
 	"github.com/kalda/kalda/internal/tool/console"
 	"github.com/kalda/kalda/internal/tool/container"
 	"github.com/kalda/kalda/internal/tool/daemon"
@@ -248,6 +249,7 @@ func clusterTools() []Tool {
 func inspectionTools() []Tool {
 	return []Tool{
 		{"doctor", "check a configuration, its data directories or a running cluster for problems", doctor.Command},
+		{"clients", "show who is connected, and the busiest clients, topics and partitions", clients.Run},
 		{"kafka-dump-log", "print the contents of log segments, indexes and snapshots", dump.Log},
 		{"kafka-metadata-shell", "browse a metadata log or snapshot as a tree of files", metashell.Run},
 		{"kafka-replica-verification", "check that all replicas hold the same records", replicacheck.Run},

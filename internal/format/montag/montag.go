@@ -1,7 +1,7 @@
 // Package montag defines the tagged fields (KIP-482) that Kalda adds to Kafka's protocol to monitor a broker.
 // A broker sends one only if the request carried it, and Apache's brokers ignore them.
 //
-// Each field but Health is a list of zigzag varints.
+// Each field but Health and Traffic is a list of zigzag varints.
 package montag
 
 import "encoding/binary"
@@ -26,6 +26,8 @@ const (
 	// Health belongs to the top level of DescribeLogDirs on a broker, and of DescribeQuorum on a controller,
 	// which then answers nothing else. It holds a healthquery.Question or Answer as JSON.
 	Health = 0x4b10
+	// Traffic belongs to the top level of DescribeLogDirs. It holds a traffic.Question or Report as JSON.
+	Traffic = 0x4b18
 )
 
 // The answers in RecordTimes that are not timestamps.

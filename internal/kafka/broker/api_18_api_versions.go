@@ -20,7 +20,7 @@ func (b *Broker) serveAPIVersions(r *wire.Request, req *kmsg.ApiVersionsRequest)
 			r.Reply(resp)
 			return
 		}
-		r.Conn.Software, r.Conn.SoftwareVersion = req.ClientSoftwareName, req.ClientSoftwareVersion
+		r.Conn.SetSoftware(req.ClientSoftwareName, req.ClientSoftwareVersion)
 	}
 	// Since version 5, the sender may name the cluster and the node that it expects to reach.
 	self := peer.Identity{ClusterID: b.cfg.ClusterID, NodeID: int32(b.cfg.NodeID)}

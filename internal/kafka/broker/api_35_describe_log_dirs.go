@@ -38,6 +38,7 @@ func (b *Broker) serveDescribeLogDirs(r *wire.Request, req *kmsg.DescribeLogDirs
 	}
 	b.addThroughput(req, resp)
 	b.addRemoteUsage(req, resp)
+	b.answerTraffic(b.permissions(r), &req.UnknownTags, &resp.UnknownTags)
 	if b.cfg.AnswerHealth != nil {
 		b.cfg.AnswerHealth(b.permissions(r), &req.UnknownTags, &resp.UnknownTags)
 	}

@@ -118,6 +118,7 @@ func (b *Broker) Start() {
 		b.producerIDs.Allocate(func(int64, kerr.Code) {})
 	}
 	b.runPeriodically(obs.HistoryInterval, b.sampleThroughput)
+	b.startTrafficIntervals()
 	if b.cfg.Shares != nil {
 		coldAfter := b.cfg.Node.Duration(setting.ShareCoordinatorColdPartitionSnapshotIntervalMs)
 		b.runPeriodically(coldAfter, func() { b.shareCleaner.SnapshotColdState(coldAfter) })

@@ -5,6 +5,7 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/montag"
 	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/obs/traffic"
 )
 
 // Traffic counts what clients have written to one replica and read from it.
@@ -12,6 +13,21 @@ type Traffic struct {
 	MessagesIn, BytesIn, BytesOut obs.Counter
 	Produces, Fetches             obs.Counter // requests that name the partition; followers' fetches too
 	FailedProduces, FailedFetches obs.Counter // unexpected errors only
+
+	Recent traffic.Window
+}
+
+// Produced counts appended records.
+func (t *Traffic) Produced(ledger *traffic.Ledger, records int64, bytes int) {
+	t.MessagesIn.Add(records)
+	t.BytesIn.Add(int64(bytes))
+	ledger.Count(&t.Recent, traffic.Counts{Records: records, BytesIn: int64(bytes)})
+}
+
+// Consumed counts the batches that are sent to a consumer.
+func (t *Traffic) Consumed(ledger *traffic.Ledger, bytes int) {
+	t.BytesOut.Add(int64(bytes))
+	ledger.Count(&t.Recent, traffic.Counts{BytesOut: int64(bytes)})
 }
 
 const (

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/obs/requests"
+	"github.com/kalda/kalda/internal/obs/traffic"
 	"github.com/kalda/kalda/internal/transport"
 )
 
@@ -40,7 +41,8 @@ type Config struct {
 	SendBuffer    int // socket.send.buffer.bytes
 	ReceiveBuffer int // socket.receive.buffer.bytes
 
-	Quotas Quotas // nil: no client is throttled
+	Quotas  Quotas          // nil: no client is throttled
+	Clients *traffic.Ledger // nil: traffic is not counted by client
 
 	Log     *slog.Logger // default: slog.Default()
 	Metrics *Metrics     // default: a private Metrics that nothing exports

@@ -90,7 +90,8 @@ type Conn struct {
 	refusedRecordBytes int         // what ReserveRecords has refused the current fetch
 	closeReason        string      // if not empty, the connection closes and logs this reason
 
-	pipeline pipeline
+	pipeline   pipeline
+	accounting accounting
 
 	onBehalfOf *onbehalf.Client // see Delegate
 	observed   *observedAPIs    // nil until the first request of an old version
@@ -218,6 +219,7 @@ func (c *Conn) logCloseReason() {
 func (c *Conn) cleanup() {
 	c.closing.Store(true)
 	c.closePipeline()
+	c.accounting.meter.Close()
 	if c.parkTimer != nil {
 		c.parkTimer.Stop()
 	}

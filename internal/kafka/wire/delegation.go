@@ -21,6 +21,7 @@ func (c *Conn) Delegate(user onbehalf.Client) bool {
 		return false
 	}
 	c.onBehalfOf, c.AuthorizerCache = &user, nil
+	c.updateIdentity()
 	return true
 }
 

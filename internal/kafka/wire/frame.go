@@ -132,6 +132,7 @@ func (c *Conn) serveFrame(frame []byte) bool {
 		return false
 	}
 	r.Received, r.Size = c.lastReadTime, len(frame)
+	c.countRequest(r)
 	r.resume = nil
 	r.state.Store(requestPending)
 	c.resumeRequested.Store(false)

@@ -117,6 +117,7 @@ func (c *Conn) failSASL(err error) {
 		c.security.Metrics.Failed.Inc()
 	}
 	c.closeReason = "SASL authentication failed: " + err.Error()
+	c.accounting.meter.Refused(kerr.SaslAuthenticationFailed)
 	c.sleepAfterAuthFailure()
 }
 
@@ -259,6 +260,7 @@ func (c *Conn) establishSession(id *sasl.Identity, supportsReauth bool) {
 	c.Principal, c.maxFrame = principal.User(id.User), c.srv.cfg.MaxFrame
 	c.Principal.TokenAuthenticated = id.DelegationToken
 	c.authDeadline.Store(0)
+	c.updateIdentity()
 	s.state, s.exchange, s.expires = authenticated, nil, id.Expires
 	if limit := s.mechanism.MaxSession; limit > 0 && (s.expires.IsZero() || limit < time.Until(s.expires)) {
 		s.expires = time.Now().Add(limit)

@@ -31,6 +31,7 @@ func (r *Request) Mute(d time.Duration) {
 	if d > 0 {
 		r.Conn.mutedUntilNanos.Store(int64(time.Since(r.Conn.srv.startTime) + d))
 		r.throttleTime = d
+		r.Conn.accounting.meter.Throttled(d)
 		r.Conn.srv.cfg.Metrics.QuotaWaits.Inc()
 		r.Conn.srv.limitedLog.Info("throttling a client that has exceeded its quota",
 			append(r.Trace().Client.Attrs(), "api", kmsg.NameForKey(r.Key), "delay", d.Round(time.Millisecond))...)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/obs/requests"
+	"github.com/kalda/kalda/internal/obs/traffic"
 )
 
 // Trace counts the error codes of one reply, and logs its refusals. Request.Reply does that by itself, so
@@ -15,13 +16,14 @@ type Trace struct {
 	Client requests.Client
 	srv    *Server
 	api    kmsg.Key
+	meter  *traffic.Meter
 }
 
 // Trace returns the Trace of the request's reply.
 func (r *Request) Trace() Trace {
 	c := r.Conn
 	client := requests.Client{ID: r.ClientID, Remote: c.Remote, Principal: c.Principal}
-	return Trace{client, c.srv, kmsg.Key(r.Key)}
+	return Trace{client, c.srv, kmsg.Key(r.Key), c.accounting.meter}
 }
 
 // Succeeded counts n parts of the reply that have no error.
@@ -31,6 +33,7 @@ func (t *Trace) Succeeded(n int) { t.srv.cfg.Metrics.Requests[t.api].Code(kerr.N
 func (t *Trace) Refused(refusal requests.Refusal) {
 	t.srv.cfg.Metrics.Requests[t.api].Code(refusal.Code).Inc()
 	if !requests.IsOrdinary(t.api, refusal.Code) {
+		t.meter.Refused(refusal.Code)
 		refusal.Log(t.srv.limitedLog, t.api, t.Client)
 	}
 }
@@ -38,6 +41,7 @@ func (t *Trace) Refused(refusal requests.Refusal) {
 // Response counts and logs all codes of a response, under the response's own API.
 func (t *Trace) Response(resp kmsg.Response) {
 	for _, refusal := range t.srv.cfg.Metrics.Requests[resp.Key()].CountResponse(resp) {
+		t.meter.Refused(refusal.Code)
 		refusal.Log(t.srv.limitedLog, kmsg.Key(resp.Key()), t.Client)
 	}
 }

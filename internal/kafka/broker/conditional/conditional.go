@@ -147,8 +147,7 @@ func (q *reply) appendToPartition(o *outcome, a replica.ConditionalAppend, wakeu
 	}
 	q.b.Metrics.BytesIn.Add(int64(len(a.Records)))
 	q.b.Metrics.MessagesIn.Add(records)
-	o.hosted.Traffic.BytesIn.Add(int64(len(a.Records)))
-	o.hosted.Traffic.MessagesIn.Add(records)
+	o.hosted.Traffic.Produced(&q.b.Metrics.Recent, records, len(a.Records))
 }
 
 func (q *reply) awaitCommit(o *outcome, conn *wire.Conn) {

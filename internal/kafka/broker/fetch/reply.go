@@ -340,7 +340,7 @@ func (q *fetch) appendPartitionTags(o *wire.ReplyWriter, f *fetchPartition, lead
 func (q *fetch) countConsumerBytes() {
 	for i := 0; q.totalBytes > 0 && i < len(q.partitions); i++ {
 		if f := &q.partitions[i]; f.result.size() > 0 {
-			f.hosted.Traffic.BytesOut.Add(int64(f.result.size()))
+			f.hosted.Traffic.Consumed(&q.b.Metrics.Recent, f.result.size())
 		}
 	}
 }

@@ -294,8 +294,7 @@ func (q *produce) appendBatch(p *producePartition, v batch.View, now int64) {
 	}
 	q.b.Metrics.BytesIn.Add(int64(len(v)))
 	q.b.Metrics.MessagesIn.Add(int64(v.Count()))
-	p.hosted.Traffic.BytesIn.Add(int64(len(v)))
-	p.hosted.Traffic.MessagesIn.Add(int64(v.Count()))
+	p.hosted.Traffic.Produced(&q.b.Metrics.Recent, int64(v.Count()), len(v))
 	if acksAll && !p.hosted.Committed(p.Epoch, p.End) ||
 		q.acks == 1 && !p.hosted.MayAcknowledge(p.Epoch, p.End) {
 		p.awaitsCommit = true

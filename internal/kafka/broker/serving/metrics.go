@@ -8,6 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/sharepartition"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/obs/requests"
+	"github.com/kalda/kalda/internal/obs/traffic"
 )
 
 // Metrics holds the broker's counters, which correspond to Apache's BrokerTopicMetrics and ReplicaManager.
@@ -21,6 +22,8 @@ type Metrics struct {
 
 	FetchConsumerTime, FetchFollowerTime requests.Times
 	Throughput                           obs.History // recent increases of MessagesIn, BytesIn and BytesOut
+
+	Recent traffic.Ledger // by client and by partition
 
 	BytesIn, BytesOut, BytesRejected   obs.Counter
 	MessagesIn                         obs.Counter

@@ -26,7 +26,7 @@ func (f *shareFetch) reply(r *wire.Request) {
 		if n := p.slice.Len(); n > 0 {
 			bytes += n
 			copies.Add(&p.slice, n)
-			p.state.Replica().Traffic.BytesOut.Add(int64(n))
+			p.state.Replica().Traffic.Consumed(&f.b.Metrics.Recent, n)
 		}
 	}
 	// Unlike a Fetch, a throttled ShareFetch still gets its records, because the member has already acquired

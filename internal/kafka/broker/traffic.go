@@ -1,0 +1,71 @@
+package broker
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/kafka/authorizer"
+	"github.com/kalda/kalda/internal/obs/traffic"
+)
+
+func (b *Broker) startTrafficIntervals() {
+	advance := func() { b.metrics.Recent.Advance(time.Now()) }
+	advance()
+	b.runPeriodically(traffic.Interval, advance)
+}
+
+// answerTraffic answers the tag montag.Traffic for a user who may describe the cluster. That permission
+// already reveals users and hosts, through DescribeAcls. As in the metrics, a topic's rates also need
+// permission to describe the topic.
+func (b *Broker) answerTraffic(user authorizer.Session, request, response *kmsg.Tags) {
+	var q traffic.Question
+	if !montag.GetJSON(request, montag.Traffic, &q) {
+		return
+	}
+	var report traffic.Report
+	seconds := b.metrics.Recent.Seconds(time.Now())
+	if q.Clients {
+		report.Clients = b.metrics.Recent.Clients(q.User, seconds)
+	}
+	table := b.Host().Table()
+	for t := range table.Topics() {
+		isCurrent := table.Topic(t.Name) == t // A new topic may have taken the name.
+		isSelected := q.Topic == "" || q.Topic == t.Name
+		if !isCurrent || !isSelected {
+			continue
+		}
+		active, total := b.activePartitions(t.Partitions, seconds)
+		if len(active) == 0 || !user.Allows(acl.Describe, acl.Topic, t.Name) {
+			continue
+		}
+		report.Topics = append(report.Topics, traffic.Topic{Topic: t.Name, Rates: total})
+		if q.Partitions {
+			report.Partitions = append(report.Partitions, active...)
+		}
+	}
+	report.Sort(q.Order)
+	report.Truncate()
+	montag.SetJSON(response, montag.Traffic, report)
+}
+
+// activePartitions returns the partitions with recent traffic. Those that are not hosted here are nil.
+func (b *Broker) activePartitions(
+	partitions []*Partition, seconds float64,
+) (active []traffic.Partition, total traffic.Rates) {
+	for _, p := range partitions {
+		if p == nil {
+			continue
+		}
+		rates := b.metrics.Recent.Rates(&p.Traffic.Recent, seconds)
+		if rates != (traffic.Rates{}) {
+			total = total.Plus(rates)
+			active = append(active, traffic.Partition{
+				Topic: p.Topic(), Partition: p.Number(), Broker: int32(b.cfg.NodeID), Rates: rates,
+			})
+		}
+	}
+	return active, total
+}
