@@ -83,6 +83,11 @@ func TestEncode_SpellingsAndErrors(t *testing.T) {
 		{`{"small_number":4294967296}`, "expected"},
 		{`{"small_number":1,"smallNumber":1}`, "given twice"},
 		{`{"order":{"lines":[{"count":1.5}]}}`, "$.order.lines[0].count: expected"},
+		{`{"value":9007199254740993}`, "expected a value of type double"},
+		{`{"value":1e-999}`, "expected a value of type double"},
+		{`{"value":[9007199254740992,0.1,-0e5,100000000000000000000000]}`, "<nil>"},
+		{`{"at":"2030-01-31T12:00:00.0000000001Z"}`, "expected a time"},
+		{`{"at":"2030-01-31T12:00:00.0000000010+01:00"}`, "<nil>"},
 		{`{"typo":1}`, `demo.Known has no field "typo"`},
 		{`{"a":"","b":{}}`, "same oneof"},
 		{`{"at":5}`, "expected a time"},
@@ -138,7 +143,7 @@ func FuzzCodec(f *testing.F) {
 				continue
 			}
 			m, _, _ := s.splitPayload(payload)
-			if _, err := s.Encode(nil, value, string(m.FullName())); err != nil || !json.Valid(value) {
+			if _, err := s.Encode(nil, value, string(m.descriptor.FullName())); err != nil || !json.Valid(value) {
 				t.Fatalf("%s: %v", value, err)
 			}
 		}

@@ -2,45 +2,56 @@ package protobuf
 
 import (
 	"fmt"
+	"strings"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/kalda/kalda/internal/registry/schema"
 )
 
-const maxReasons = 20
+const (
+	maxReasons = 20
+	pairSteps  = 100 // for a pair of messages, which stays in memory
+)
 
 // CheckReads pairs messages by name and fields by number. It covers each message of the writer's file and the
-// imported messages that these use. Its work is linear in the size of the schemas.
+// imported messages that these use. Those may move to another package.
 func (s *parsed) CheckReads(writer schema.Schema) ([]string, error) {
 	w, ok := writer.(*parsed)
 	if !ok {
 		return []string{"the reader's schema is Protobuf, but the writer's is not"}, nil
 	}
-	c := comparison{isQueued: map[protoreflect.FullName]bool{}}
-	if s.file.Package() != w.file.Package() {
-		c.addf("the reader's package is %q, but the writer's is %q", s.file.Package(), w.file.Package())
+	c := comparison{isQueued: map[messagePair]bool{}}
+	readerFile, writerFile := wrappedFile(s.file), wrappedFile(w.file)
+	if readerFile.Package() != writerFile.Package() {
+		c.addf("the reader's package is %q, but the writer's is %q", readerFile.Package(), writerFile.Package())
 		return c.reasons, nil
 	}
-	c.enqueueAll(w.file.Messages())
-	ownMessages := len(c.queue)
+	c.enqueueAll(writerFile.Messages())
+	ownMessages, steps := len(c.queue), 0
 	for i := 0; i < len(c.queue); i++ {
-		name := c.queue[i]
-		reader := s.types()[name]
+		name := c.queue[i].reader
+		reader, writer := s.types()[name], w.types()[c.queue[i].writer]
 		// An index path cannot name a message that has moved to an import.
-		if reader == nil || i < ownMessages && s.file.FindDescriptorByName(name) == nil {
+		if reader == nil || i < ownMessages && readerFile.FindDescriptorByName(name) == nil {
 			c.addf("%s: the reader lacks this message", name)
 			continue
 		}
-		c.compareFields(reader, w.types()[name])
-		c.compareOneofs(reader, w.types()[name])
+		steps += len(reader.fields) + len(writer.fields)
+		if steps+pairSteps*len(c.queue) > maxSteps {
+			return nil, limitError(maxSteps, "steps")
+		}
+		c.compareFields(reader, writer)
+		c.compareOneofs(reader, writer)
 	}
 	return c.reasons, nil
 }
 
+type messagePair struct{ reader, writer protoreflect.FullName }
+
 type comparison struct {
-	queue    []protoreflect.FullName // of the writer's messages
-	isQueued map[protoreflect.FullName]bool
+	queue    []messagePair
+	isQueued map[messagePair]bool
 	reasons  []string
 }
 
@@ -50,16 +61,17 @@ func (c *comparison) addf(format string, args ...any) {
 	}
 }
 
-func (c *comparison) enqueue(m protoreflect.MessageDescriptor) {
-	if !c.isQueued[m.FullName()] && !m.IsMapEntry() {
-		c.isQueued[m.FullName()] = true
-		c.queue = append(c.queue, m.FullName())
+func (c *comparison) enqueue(reader, writer protoreflect.MessageDescriptor) {
+	pair := messagePair{reader.FullName(), writer.FullName()}
+	if !c.isQueued[pair] && !writer.IsMapEntry() {
+		c.isQueued[pair] = true
+		c.queue = append(c.queue, pair)
 	}
 }
 
 func (c *comparison) enqueueAll(messages protoreflect.MessageDescriptors) {
 	for i := range messages.Len() {
-		c.enqueue(messages.Get(i))
+		c.enqueue(messages.Get(i), messages.Get(i))
 		c.enqueueAll(messages.Get(i).Messages())
 	}
 }
@@ -93,11 +105,16 @@ func (c *comparison) haveSameType(r, w *field) bool {
 	case r.isMap:
 		return c.haveSameType(r.message.fields[0], w.message.fields[0]) &&
 			c.haveSameType(r.message.fields[1], w.message.fields[1])
-	case r.message.descriptor.FullName() != w.message.descriptor.FullName():
+	case r.message.descriptor.FullName() != w.message.descriptor.FullName() &&
+		r.message.nameInPackage() != w.message.nameInPackage():
 		return false
 	}
-	c.enqueue(w.message.descriptor)
+	c.enqueue(r.message.descriptor, w.message.descriptor)
 	return true
+}
+
+func (m *message) nameInPackage() string {
+	return strings.TrimPrefix(string(m.descriptor.FullName()), string(m.descriptor.ParentFile().Package())+".")
 }
 
 // encodingOf returns one kind for all those that can read each other.
@@ -139,8 +156,7 @@ func (c *comparison) compareOneofs(reader, writer *message) {
 		}
 		r := reader.byNumber[w.number]
 		_, oneofSurvives := firstShared[w.oneof.Name()]
-		isStillMember := r != nil && r.oneof != nil && r.oneof.Name() == w.oneof.Name()
-		if oneofSurvives && !isStillMember {
+		if oneofSurvives && r == nil {
 			c.addf("%v: it is in the writer's oneof %s, but not in the reader's", w, w.oneof.Name())
 		}
 	}

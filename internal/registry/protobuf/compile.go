@@ -1,6 +1,7 @@
 package protobuf
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -61,15 +62,31 @@ func errorAt(place ast.SourcePos, err error) error {
 	return fmt.Errorf("line %d, column %d: %w", place.Line, place.Col, err)
 }
 
-func (c *compiler) compileText(path, text string, stored bool) (linker.Result, error) {
+// parseText reports an error by its place in the text as it was sent.
+func parseText(path, text string) (*ast.FileNode, error) {
 	text, err := prepareText(text)
 	if err != nil {
 		return nil, err
 	}
-	tree, err := parser.Parse(path, strings.NewReader(text), reporter.NewHandler(nil))
+	tree, syntaxErr := parser.Parse(path, strings.NewReader(text), reporter.NewHandler(nil))
+	if syntaxErr == nil {
+		return tree, nil
+	}
+	if text, err = prepareText(standardizeSyntax(text)); err != nil {
+		return nil, syntaxErr
+	}
+	if tree, err = parser.Parse(path, strings.NewReader(text), reporter.NewHandler(nil)); err != nil {
+		return nil, syntaxErr
+	}
+	return tree, nil
+}
+
+func (c *compiler) compileText(path, text string, stored bool) (linker.Result, error) {
+	tree, err := parseText(path, text)
 	if err != nil {
 		return nil, err
 	}
+	dropEmptyOneofs(tree)
 	u := &unit{tree: tree}
 	if u.optionParts, err = checkSyntaxTree(tree); err != nil {
 		return nil, err
@@ -77,16 +94,21 @@ func (c *compiler) compileText(path, text string, stored bool) (linker.Result, e
 	if err := c.importAll(u); err != nil {
 		return nil, err
 	}
-	file, err := u.linkStrictly()
-	if err != nil && strings.Contains(text, mapEntryOption) {
-		if rewritten, ok := u.rewriteMapEntries(); ok {
-			return c.compileText(path, rewritten, stored)
-		}
+	file, strictErr := u.linkStrictly()
+	if strictErr == nil || errors.Is(strictErr, schema.ErrLimit) && !stored {
+		return file, strictErr
 	}
-	if err != nil && stored {
-		return u.linkLeniently()
+	file, err = u.linkLeniently()
+	if err != nil && c.importUsedFiles(u) {
+		file, err = u.linkLeniently()
 	}
-	return file, err
+	if err == nil && !stored {
+		err = checkFields(file.FileDescriptorProto())
+	}
+	if err != nil {
+		return nil, cmp.Or(u.missingImport, err)
+	}
+	return file, nil
 }
 
 // unit is a parsed file with its compiled imports.
@@ -94,6 +116,8 @@ type unit struct {
 	tree        *ast.FileNode
 	imports     linker.Files
 	optionParts int
+	// missingImport is about the first import that has no reference. It matters only if a type is missing too.
+	missingImport error
 }
 
 func (c *compiler) importAll(u *unit) error {
@@ -106,7 +130,14 @@ func (c *compiler) importAll(u *unit) error {
 		path := statement.Name.AsString()
 		file, err := c.importFile(path)
 		if err != nil {
-			return errorAt(u.tree.NodeInfo(statement).Start(), fmt.Errorf("import %.200q: %w", path, err))
+			err = errorAt(u.tree.NodeInfo(statement).Start(), fmt.Errorf("import %.200q: %w", path, err))
+		}
+		if _, isReference := c.texts[path]; err != nil && !isReference {
+			u.missingImport = cmp.Or(u.missingImport, err)
+			file, err = c.compileText(path, "", true)
+		}
+		if err != nil {
+			return err
 		}
 		u.imports = append(u.imports, file)
 		paths += countPublicPaths(file)
@@ -158,15 +189,12 @@ func (u *unit) describe(validate bool) (parser.Result, error) {
 }
 
 // linkStrictly accepts what protoc accepts.
-func (u *unit) linkStrictly() (linker.Result, error) {
+func (u *unit) linkStrictly() (_ linker.Result, err error) {
+	defer recoverCompiler(&err)
 	unlinked, err := u.describe(true)
 	if err != nil {
 		return nil, err
 	}
-	return u.link(unlinked)
-}
-
-func (u *unit) link(unlinked parser.Result) (linker.Result, error) {
 	handler, symbols := reporter.NewHandler(nil), new(linker.Symbols)
 	file, err := linker.Link(unlinked, u.imports, symbols, handler)
 	if err != nil {
@@ -183,4 +211,12 @@ func (u *unit) link(unlinked parser.Result) (linker.Result, error) {
 	}
 	file.RemoveAST()
 	return file, handler.Error()
+}
+
+// recoverCompiler turns a panic into an error, as the library's own driver does. Some invalid options cause
+// one.
+func recoverCompiler(err *error) {
+	if cause := recover(); cause != nil {
+		*err = fmt.Errorf("the schema cannot be compiled: %v", cause)
+	}
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // decoder writes JSON straight from the wire, without building messages. Each member and element is followed
-// by a comma, and the closing bracket replaces the last one.
+// by a comma, and the closing bracket replaces the last one. BenchmarkSearch compares it with protojson.
 type decoder struct {
 	types     typeTable
 	out       []byte
@@ -34,14 +34,14 @@ var decoders = sync.Pool{New: func() any { return new(decoder) }}
 // Decode writes Protobuf's standard JSON with the field names of the .proto file. Fields are sorted by number
 // and maps by key. A field without presence appears even if it is zero, so that a search can find it.
 func (s *parsed) Decode(dst, payload []byte) ([]byte, error) {
-	descriptor, data, err := s.splitPayload(payload)
+	found, data, err := s.splitPayload(payload)
 	if err != nil {
 		return dst, err
 	}
 	d := decoders.Get().(*decoder)
 	defer d.release()
 	d.types, d.out, d.outLimit = s.types(), dst, len(dst)+s.maxDecodedSize
-	if err := d.message(d.types[descriptor.FullName()], data); err != nil {
+	if err := d.message(d.types[found.descriptor.FullName()], data); err != nil {
 		return dst, err
 	}
 	return d.out, nil

@@ -54,7 +54,8 @@ func (c *compiler) printAndCompile(path string, raw []byte, known *protoregistry
 	if err := checkDeclarations(descriptor); err != nil {
 		return nil, err
 	}
-	text, err := printFile(descriptor, false)
+	takeOptions(descriptor, anyOption) // Compilers leave none uninterpreted, and the printer trusts them.
+	text, err := printFile(descriptor, plainStyle)
 	if err != nil {
 		return nil, fmt.Errorf("invalid descriptor: %w", err)
 	}

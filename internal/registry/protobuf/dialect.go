@@ -1,6 +1,8 @@
 package protobuf
 
 import (
+	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -16,10 +18,7 @@ import (
 
 // This file accepts texts that protoc refuses, but that Confluent's Java software writes or stores.
 
-const (
-	metaPath       = "confluent/meta.proto"
-	mapEntryOption = "map_entry"
-)
+const metaPath = "confluent/meta.proto"
 
 // usesConfluentOptions reports whether a file has an option such as (confluent.field_meta), which implies the
 // import of metaPath.
@@ -34,87 +33,190 @@ func usesConfluentOptions(tree *ast.FileNode) (found bool) {
 	return found
 }
 
-// rewriteMapEntries handles a file that spells a map as its descriptor does: as a repeated field of a message
-// with `option map_entry = true`. It returns a text with map<K, V> instead.
-func (u *unit) rewriteMapEntries() (text string, ok bool) {
+// importUsedFiles imports the references and built-in files whose types u names without an import, as
+// Confluent's registry allows. It reports whether it found any.
+func (c *compiler) importUsedFiles(u *unit) (found bool) {
 	unlinked, err := u.describe(false)
 	if err != nil {
-		return "", false
+		return false
 	}
-	entries := takeMapEntryOptions(unlinked.FileDescriptorProto())
-	if len(entries) == 0 {
-		return "", false
+	wanted := map[protoreflect.FullName]bool{}
+	forEachField(unlinked.FileDescriptorProto(), func(f *fieldProto) {
+		for _, name := range []string{f.GetTypeName(), f.GetExtendee()} {
+			wanted[protoreflect.FullName(strings.TrimPrefix(name, "."))] = true
+			wanted[protoreflect.FullName(unlinked.FileDescriptorProto().GetPackage()+"."+name)] = true
+		}
+	})
+	provides := func(file linker.File) bool {
+		before := len(wanted)
+		_ = walk.Descriptors(file, func(d protoreflect.Descriptor) error {
+			delete(wanted, d.FullName())
+			return nil
+		})
+		return len(wanted) < before
 	}
-	file, err := u.link(unlinked)
-	if err != nil {
-		return "", false
+	paths := 0
+	for _, file := range u.imports {
+		provides(file)
+		paths += countPublicPaths(file)
 	}
-	for _, entry := range entries {
-		entry.Options = &descriptorpb.MessageOptions{MapEntry: new(true)}
-	}
-	text, err = printFile(file.FileDescriptorProto(), false)
-	return text, err == nil
-}
-
-// takeMapEntryOptions removes each map_entry option, and returns the messages in which it was true.
-func takeMapEntryOptions(file *descriptorpb.FileDescriptorProto) (entries []*descriptorpb.DescriptorProto) {
-	removeOptions(file, func(owner proto.Message, option *descriptorpb.UninterpretedOption) bool {
-		message, ok := owner.(*descriptorpb.DescriptorProto)
-		if !ok || option.Name[0].GetIsExtension() || option.Name[0].GetNamePart() != mapEntryOption {
+	// Only the references that are compiled already are tried, so that a faulty one is not compiled repeatedly.
+	for _, path := range slices.Concat(slices.Sorted(maps.Keys(c.files)), slices.Sorted(maps.Keys(builtIns()))) {
+		file, err := c.importFile(path)
+		if err != nil || !provides(file) {
+			continue
+		}
+		paths += countPublicPaths(file)
+		if paths > maxImports {
 			return false
 		}
-		if option.GetIdentifierValue() == "true" {
-			entries = append(entries, message)
-		}
-		return true
-	})
-	return entries
+		u.imports, found = append(u.imports, file), true
+	}
+	return found
 }
 
-// linkLeniently requires only that names are unique and types exist. It drops custom and invalid options.
-func (u *unit) linkLeniently() (linker.Result, error) {
+// linkLeniently requires only that types exist and have unique names. It interprets all options if it can,
+// and otherwise fewer and fewer. The others are kept as they were written.
+func (u *unit) linkLeniently() (file linker.Result, err error) {
+	isCustom := func(option *rawOption) bool {
+		return isMapEntryOption(option) || slices.ContainsFunc(option.Name, (*rawName).GetIsExtension)
+	}
+	for _, isKept := range []func(*rawOption) bool{isMapEntryOption, isCustom, isAnnotation, anyOption} {
+		if file, err = u.linkWithout(isKept); err == nil {
+			break
+		}
+	}
+	return file, err
+}
+
+func anyOption(*rawOption) bool { return true }
+
+// isAnnotation reports whether an option has no effect on how values are written.
+func isAnnotation(option *rawOption) bool {
+	name := option.Name[0]
+	return name.GetIsExtension() ||
+		!slices.Contains([]string{"packed", "json_name", "features"}, name.GetNamePart())
+}
+
+// linkWithout hides some options from the compiler.
+func (u *unit) linkWithout(isKept func(*rawOption) bool) (_ linker.Result, err error) {
+	defer recoverCompiler(&err)
 	unlinked, err := u.describe(false)
 	if err != nil {
 		return nil, err
 	}
 	descriptor := unlinked.FileDescriptorProto()
-	takeMapEntryOptions(descriptor)
-	removeOptions(descriptor, func(_ proto.Message, option *descriptorpb.UninterpretedOption) bool {
-		return slices.ContainsFunc(option.Name, (*descriptorpb.UninterpretedOption_NamePart).GetIsExtension)
-	})
+	restoreOptions := takeOptions(descriptor, isKept)
+	restoreNames := hideMemberNames(descriptor)
 	file, err := linker.Link(unlinked, u.imports, nil, reporter.NewHandler(nil))
 	if err != nil {
 		return nil, err
 	}
-	if _, err := options.InterpretOptionsLenient(file); err != nil {
+	restoreNames()
+	restoreOptions()
+	recognizeMaps(descriptor) // before any option's value is built, which may hold a map
+	restoreOptions = takeOptions(descriptor, isKept)
+	if err := checkOptionWork(file, u.optionParts); err != nil {
 		return nil, err
 	}
-	removeOptions(descriptor, func(proto.Message, *descriptorpb.UninterpretedOption) bool { return true })
+	if _, err := options.InterpretOptions(file, reporter.NewHandler(nil)); err != nil {
+		return nil, err
+	}
+	restoreOptions()
 	file.RemoveAST()
 	return file, nil
 }
 
-// removeOptions removes the matching uninterpreted options from a file and all its declarations.
-func removeOptions(file *descriptorpb.FileDescriptorProto,
-	matches func(owner proto.Message, option *descriptorpb.UninterpretedOption) bool,
-) {
-	filter := func(_ protoreflect.FullName, owner proto.Message) error {
-		declaration := owner.ProtoReflect()
-		all := declaration.Get(declaration.Descriptor().Fields().ByName("options")).Message()
-		if !all.IsValid() {
-			return nil
+// hideMemberNames makes the names of enum values unique, and those of fields that clash. For protoc an enum's
+// values belong to the scope around it, so two enums could not both have UNKNOWN. For Java they can.
+func hideMemberNames(file *fileProto) (restore func()) {
+	originals := map[*string]string{}
+	hide := func(name *string, owner string) {
+		originals[name] = *name
+		*name = fmt.Sprintf("%s#%s%d", *name, owner, len(originals))
+	}
+	uses := map[protoreflect.FullName]int{}
+	_ = walk.DescriptorProtos(file, func(name protoreflect.FullName, _ proto.Message) error {
+		uses[name]++
+		return nil
+	})
+	_ = walk.DescriptorProtos(file, func(name protoreflect.FullName, declaration proto.Message) error {
+		switch d := declaration.(type) {
+		case *descriptorpb.EnumDescriptorProto:
+			for _, value := range d.Value {
+				hide(value.Name, d.GetName())
+			}
+		case *fieldProto:
+			if uses[name] > 1 && d.Extendee == nil {
+				hide(d.Name, "")
+			}
 		}
-		list := all.Mutable(all.Descriptor().Fields().ByName(uninterpretedOptions)).List()
-		kept := 0
+		return nil
+	})
+	return func() {
+		for name, original := range originals {
+			*name = original
+		}
+	}
+}
+
+// checkFields refuses a new schema that gives a record no single meaning. No Protobuf library can load one.
+func checkFields(file *fileProto) error {
+	return walk.DescriptorProtos(file, func(name protoreflect.FullName, declaration proto.Message) error {
+		m, _ := declaration.(*messageProto)
+		numbers, names := map[int32]bool{}, map[string]bool{}
+		for _, f := range m.GetField() {
+			switch {
+			case numbers[f.GetNumber()]:
+				return fmt.Errorf("message %s: two fields have the same tag %d", name, f.GetNumber())
+			case names[f.GetName()]:
+				return fmt.Errorf("message %s: two fields have the name %s", name, f.GetName())
+			}
+			numbers[f.GetNumber()], names[f.GetName()] = true, true
+		}
+		return nil
+	})
+}
+
+// takeOptions removes the matching uninterpreted options from a file and all its declarations.
+func takeOptions(file *fileProto, matches func(*rawOption) bool) (restore func()) {
+	optionsField := func(owner protoreflect.Message) protoreflect.FieldDescriptor {
+		return owner.Descriptor().Fields().ByName("options")
+	}
+	listOf := func(owner protoreflect.Message) protoreflect.List {
+		all := owner.Mutable(optionsField(owner)).Message()
+		return all.Mutable(all.Descriptor().Fields().ByName(uninterpretedOptions)).List()
+	}
+	taken := map[proto.Message][]protoreflect.Value{}
+	take := func(owner proto.Message) {
+		if m := owner.ProtoReflect(); !m.Has(optionsField(m)) {
+			return
+		}
+		list, kept := listOf(owner.ProtoReflect()), 0
 		for i := range list.Len() {
-			if !matches(owner, list.Get(i).Message().Interface().(*descriptorpb.UninterpretedOption)) {
-				list.Set(kept, list.Get(i))
+			if option := list.Get(i); matches(option.Message().Interface().(*rawOption)) {
+				taken[owner] = append(taken[owner], option)
+			} else {
+				list.Set(kept, option)
 				kept++
 			}
 		}
 		list.Truncate(kept)
-		return nil
 	}
-	_ = filter("", file)
-	_ = walk.DescriptorProtos(file, filter)
+	take(file)
+	_ = walk.DescriptorProtos(file, func(_ protoreflect.FullName, declaration proto.Message) error {
+		take(declaration)
+		m, _ := declaration.(*messageProto)
+		for _, numbers := range m.GetExtensionRange() {
+			take(numbers)
+		}
+		return nil
+	})
+	return func() {
+		for owner, values := range taken {
+			for _, option := range values {
+				listOf(owner.ProtoReflect()).Append(option)
+			}
+		}
+	}
 }

@@ -29,7 +29,7 @@ func (s *parsed) Encode(dst, value []byte, messageName string) ([]byte, error) {
 	if len(value) > maxValueSize {
 		return dst, limitError(maxValueSize, "bytes of JSON")
 	}
-	descriptor, err := s.findMessage(messageName)
+	found, err := s.findMessage(messageName)
 	if err != nil {
 		return dst, err
 	}
@@ -37,8 +37,8 @@ func (s *parsed) Encode(dst, value []byte, messageName string) ([]byte, error) {
 	if err != nil {
 		return dst, err
 	}
-	e := encoder{types: s.types(), out: appendIndexPath(dst, descriptor)}
-	if err := e.message(e.types[descriptor.FullName()], tree); err != nil {
+	e := encoder{types: s.types(), out: appendIndexPath(dst, found.path)}
+	if err := e.message(e.types[found.descriptor.FullName()], tree); err != nil {
 		return dst, err
 	}
 	return e.out, nil
@@ -229,11 +229,11 @@ func wireBits(f *field, v *jsontree.Value) (bits uint64, ok bool) {
 		number, ok := f.enum.numbers[v.Text]
 		return uint64(number), ok
 	case f.kind == protoreflect.FloatKind:
-		number, err := strconv.ParseFloat(v.Text, 32)
-		return uint64(math.Float32bits(float32(number))), err == nil
+		number, ok := parseFloat(v.Text, 32)
+		return uint64(math.Float32bits(float32(number))), ok
 	case f.kind == protoreflect.DoubleKind:
-		number, err := strconv.ParseFloat(v.Text, 64)
-		return math.Float64bits(number), err == nil
+		number, ok := parseFloat(v.Text, 64)
+		return math.Float64bits(number), ok
 	case f.isUnsigned():
 		number, err := strconv.ParseUint(plainInteger(v.Text), 10, f.bits())
 		return number, err == nil
@@ -243,6 +243,26 @@ func wireBits(f *field, v *jsontree.Value) (bits uint64, ok bool) {
 		return protowire.EncodeZigZag(number), err == nil
 	}
 	return uint64(number), err == nil
+}
+
+// parseFloat refuses an integer that would become another one, and a number that would become zero. Any other
+// number takes the nearest value, since few decimal fractions have an exact one.
+func parseFloat(text string, bits int) (number float64, ok bool) {
+	number, err := strconv.ParseFloat(text, bits)
+	if err != nil {
+		return 0, false
+	}
+	if number == 0 {
+		digits, _, _ := strings.Cut(strings.ToLower(text), "e")
+		return number, !strings.ContainsAny(digits, "123456789")
+	}
+	digits := strings.TrimLeft(text, "+-0")
+	if strings.Trim(digits, "0123456789") != "" {
+		return number, true
+	}
+	exact := strconv.FormatFloat(math.Abs(number), 'f', 0, bits)
+	asDecoded := strconv.FormatFloat(math.Abs(number), 'f', -1, bits)
+	return number, digits == exact || digits == asDecoded
 }
 
 // plainInteger respells an integer such as 1e3 or 1.0. It returns any other text unchanged.

@@ -18,11 +18,23 @@ const (
 	editions = "editions"
 )
 
+// style chooses among the texts of a descriptor.
+type style struct {
+	spellsEntries bool // An entry type that is marked as spelled out does not become map<K, V>.
+	normalize     bool
+}
+
+var (
+	plainStyle     = style{} // It must not change, because it identifies the texts that 0.4.0 stored.
+	canonicalStyle = style{spellsEntries: true}
+	normalStyle    = style{normalize: true}
+)
+
 // printer writes a descriptor as .proto text. The descriptor may come straight from a client, so the printer
 // trusts none of its names and indexes. The compiler checks the rest when it reads the text.
 type printer struct {
+	style
 	syntax      string
-	normalize   bool
 	out         []byte
 	enums       map[protoreflect.FullName]*enum // those that options use
 	depth       int
@@ -30,8 +42,8 @@ type printer struct {
 	err         error // the first one
 }
 
-func printFile(file *descriptorpb.FileDescriptorProto, normalize bool) (string, error) {
-	p := &printer{syntax: cmp.Or(file.GetSyntax(), proto2), normalize: normalize}
+func printFile(file *descriptorpb.FileDescriptorProto, style style) (string, error) {
+	p := &printer{syntax: cmp.Or(file.GetSyntax(), proto2), style: style}
 	p.enums = map[protoreflect.FullName]*enum{}
 	if p.syntax == editions {
 		p.line("edition = %s;", quote(strings.TrimPrefix(file.GetEdition().String(), "EDITION_")))

@@ -11,6 +11,9 @@ import (
 )
 
 type (
+	fileProto    = descriptorpb.FileDescriptorProto
+	rawOption    = descriptorpb.UninterpretedOption
+	rawName      = descriptorpb.UninterpretedOption_NamePart
 	messageProto = descriptorpb.DescriptorProto
 	fieldProto   = descriptorpb.FieldDescriptorProto
 )
@@ -85,7 +88,7 @@ func isRepeated(f *fieldProto) bool {
 }
 
 func (p *printer) isGroup(f *fieldProto) bool {
-	return p.syntax != editions && f.GetType() == descriptorpb.FieldDescriptorProto_TYPE_GROUP
+	return p.syntax != editions && isGroupType(f)
 }
 
 // matchTypes pairs each map and group with its nested type.
@@ -99,7 +102,7 @@ func (s *scope) matchTypes(m *messageProto) {
 		nested := byName[strings.TrimPrefix(f.GetTypeName(), s.prefix)]
 		isFree := nested != nil && s.declaredBy[nested] == nil
 		switch {
-		case isFree && (s.isGroup(f) || isMap(f, nested)):
+		case isFree && (s.isGroup(f) || s.isMap(f, nested)):
 			s.typeOf[f], s.declaredBy[nested] = nested, f
 		case s.isGroup(f):
 			s.failf("group %q has no message of its own", f.GetName())
@@ -107,7 +110,11 @@ func (s *scope) matchTypes(m *messageProto) {
 	}
 }
 
-func isMap(f *fieldProto, entry *messageProto) bool {
+// isMap reports whether a field is printed as map<K, V>.
+func (p *printer) isMap(f *fieldProto, entry *messageProto) bool {
+	if p.spellsEntries && isSpelledOut(entry) {
+		return false
+	}
 	isPair := len(entry.Field) == 2 && entry.Field[0].GetNumber() == 1 && entry.Field[1].GetNumber() == 2
 	return isPair && isRepeated(f) && entry.GetOptions().GetMapEntry()
 }

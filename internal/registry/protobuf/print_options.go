@@ -3,6 +3,7 @@ package protobuf
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -72,7 +73,71 @@ func (p *printer) options(options proto.Message) []string {
 			texts = append(texts, p.countOption(name)+" = "+value)
 		}
 	}
+	for _, option := range rawOptions(options) {
+		if p.spellsEntries || !isMapEntryOption(option) {
+			texts = append(texts, p.countOption(rawOptionName(option)+" = "+rawOptionValue(option)))
+		}
+	}
 	return texts
+}
+
+// rawOptions returns the options that were kept as they were written.
+func rawOptions(options proto.Message) []*rawOption {
+	all := options.(interface{ GetUninterpretedOption() []*rawOption }).GetUninterpretedOption()
+	return sortedIf(true, all, rawOptionName)
+}
+
+func rawOptionName(option *rawOption) string {
+	parts := make([]string, len(option.Name))
+	for i, part := range option.Name {
+		parts[i] = part.GetNamePart()
+		if part.GetIsExtension() {
+			parts[i] = "(" + parts[i] + ")"
+		}
+	}
+	return strings.Join(parts, ".")
+}
+
+func rawOptionValue(option *rawOption) string {
+	switch {
+	case option.IdentifierValue != nil:
+		return option.GetIdentifierValue()
+	case option.PositiveIntValue != nil:
+		return strconv.FormatUint(option.GetPositiveIntValue(), 10)
+	case option.NegativeIntValue != nil:
+		return strconv.FormatInt(option.GetNegativeIntValue(), 10)
+	case option.DoubleValue != nil:
+		text := strings.ToLower(strings.TrimPrefix(strconv.FormatFloat(option.GetDoubleValue(), 'f', -1, 64), "+"))
+		if strings.Trim(text, "-0123456789") == "" {
+			text += ".0"
+		}
+		return text
+	case option.AggregateValue != nil:
+		return "{" + joinTokens(option.GetAggregateValue()) + "}"
+	}
+	return quote(string(option.StringValue))
+}
+
+// joinTokens takes tokens with a space between each two, and removes the spaces that Java's parser refuses:
+// after a sign and around a dot.
+func joinTokens(text string) string {
+	var out strings.Builder
+	var previous byte
+	followsDot := false // one that is a token, unlike that of "1."
+	for text != "" {
+		c, rest := text[0], text[1:]
+		if c == '"' || c == '\'' {
+			rest = skipString(rest, c)
+		}
+		followsPrefix := strings.HasSuffix(out.String(), "-") || followsDot
+		precedesMark := rest != "" && strings.IndexByte(".:,", rest[0]) >= 0
+		if c != ' ' || !followsPrefix && !precedesMark {
+			out.WriteString(text[:len(text)-len(rest)])
+		}
+		followsDot = c == '.' && previous == ' '
+		previous, text = c, rest
+	}
+	return out.String()
 }
 
 // countOption stops the growth of options before they reach line, where the size is checked: a descriptor

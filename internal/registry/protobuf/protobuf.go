@@ -2,7 +2,7 @@
 // JSON.
 //
 // A schema arrives as .proto text or as a base64 FileDescriptorProto. A descriptor is first printed as text,
-// so that both forms pass the same checks and get the same canonical text.
+// so that both forms pass the same checks. maps.go explains how the messages keep their positions.
 //
 // The package calls the phases of bufbuild/protocompile itself. That library's root package would build all
 // the standard descriptors whenever the program starts.
@@ -11,7 +11,6 @@ package protobuf
 import (
 	"cmp"
 	"encoding/base64"
-	"fmt"
 	"sync"
 
 	"github.com/bufbuild/protocompile/linker"
@@ -26,20 +25,17 @@ const rootPath = "default"
 // parsed implements schema.Schema.
 type parsed struct {
 	file      linker.Result
+	layout    *fileProto // the file's descriptor, with its messages in the positions that records use
 	canonical string
+	records   func() *position // the messages that a record can name; built on first use
 	types     func() typeTable // built on first use
 
 	maxDecodedSize int
 }
 
 // Parse parses .proto text or a base64 FileDescriptorProto. Errors in a text name the line and column.
-func Parse(source schema.Source) (result schema.Schema, err error) {
-	// The library's own driver also turns the panics of its phases into errors.
-	defer func() {
-		if cause := recover(); cause != nil {
-			result, err = nil, fmt.Errorf("the schema cannot be compiled: %v", cause)
-		}
-	}()
+func Parse(source schema.Source) (_ schema.Schema, err error) {
+	defer recoverCompiler(&err)
 	c, err := newCompiler(source)
 	if err != nil {
 		return nil, err
@@ -48,7 +44,8 @@ func Parse(source schema.Source) (result schema.Schema, err error) {
 	if err != nil {
 		return nil, err
 	}
-	canonical, err := printFile(file.FileDescriptorProto(), false)
+	layout := layOut(file, source.Text)
+	canonical, err := printFile(layout, canonicalStyle)
 	if err != nil {
 		return nil, err
 	}
@@ -56,17 +53,48 @@ func Parse(source schema.Source) (result schema.Schema, err error) {
 	if _, err := prepareText(canonical); err != nil {
 		return nil, err
 	}
-	types := sync.OnceValue(func() typeTable { return newTypeTable(file) })
-	limit := cmp.Or(source.MaxDecodedSize, maxValueSize)
-	return &parsed{file: file, canonical: canonical, types: types, maxDecodedSize: limit}, nil
+	s := &parsed{file: file, layout: layout, canonical: canonical}
+	s.maxDecodedSize = cmp.Or(source.MaxDecodedSize, maxValueSize)
+	s.types = sync.OnceValue(func() typeTable { return newTypeTable(file) })
+	owner := layout
+	if wrapped := wrappedFile(file); wrapped != file {
+		owner = layOut(wrapped, c.texts[wrapped.Path()])
+	}
+	s.records = sync.OnceValue(func() *position { return newPositions(owner, s.types()) })
+	return s, nil
+}
+
+// layOut returns a copy of the descriptor of a file that was compiled from text, by the rules in maps.go.
+func layOut(file linker.Result, text string) *fileProto {
+	layout := proto.CloneOf(file.FileDescriptorProto())
+	if _, isDescriptor := decodeBase64(text); isDescriptor {
+		spellOutEntries(layout)
+	} else if former, _ := printFile(layout, plainStyle); former != text {
+		moveEntriesLast(layout, isImplied)
+	}
+	return layout
 }
 
 // Canonical returns the schema without comments, with full type names and sorted options.
 func (s *parsed) Canonical() string { return s.canonical }
 
-// Normalized also sorts imports, fields, enum values and ranges. Messages keep their index paths.
+// Structure implements schema.Structured. It is the same for both spellings of a map, unless they make a
+// position name different messages.
+func (s *parsed) Structure() string { return s.print(s.layout, plainStyle) }
+
+// FormerText returns the text that Kalda 0.4.0 stored for the schema.
+func (s *parsed) FormerText() string { return s.print(s.file.FileDescriptorProto(), plainStyle) }
+
+// Normalized also sorts imports, fields, enum values and ranges. Every map becomes map<K, V>, because a Java
+// serializer that asks for normalization counts no entry types.
 func (s *parsed) Normalized() string {
-	text, err := printFile(s.file.FileDescriptorProto(), true)
+	layout := proto.CloneOf(s.layout)
+	moveEntriesLast(layout, isEntry)
+	return s.print(layout, normalStyle)
+}
+
+func (s *parsed) print(file *fileProto, style style) string {
+	text, err := printFile(file, style)
 	if err != nil { // A few more empty lines can take it over the size limit.
 		return s.canonical
 	}
@@ -75,8 +103,11 @@ func (s *parsed) Normalized() string {
 
 // Serialized returns the base64 FileDescriptorProto that clients ask for with format=serialized.
 func (s *parsed) Serialized() string {
+	file := proto.CloneOf(s.layout)
+	takeOptions(file, anyOption) // A client's library would try to interpret them.
+	nameEntries(file)
 	writer := proto.MarshalOptions{Deterministic: true, AllowPartial: true}
 	// The only possible error is invalid UTF-8 in a custom option, which printFile has ruled out.
-	raw, _ := writer.Marshal(s.file.FileDescriptorProto())
+	raw, _ := writer.Marshal(file)
 	return base64.StdEncoding.EncodeToString(raw)
 }

@@ -38,10 +38,10 @@ func mustParse(t testing.TB, text string, imports ...schema.Import) *parsed {
 }
 
 func indexPaths(s *parsed) string {
-	paths := map[protoreflect.FullName][]byte{}
-	for name, m := range s.types() {
-		if !m.descriptor.IsMapEntry() {
-			paths[name] = appendIndexPath(nil, m.descriptor)
+	paths := map[protoreflect.FullName][]int{}
+	for name := range s.types() {
+		if found := s.records().find(string(name)); found != nil {
+			paths[name] = found.path
 		}
 	}
 	return fmt.Sprint(paths)
@@ -50,16 +50,21 @@ func indexPaths(s *parsed) string {
 // checkForms checks that every form of a schema is the same schema.
 func checkForms(t *testing.T, s *parsed) {
 	t.Helper()
-	for _, text := range []string{s.Canonical(), s.Serialized()} {
-		if got := mustParse(t, text).Canonical(); got != s.Canonical() {
-			t.Fatalf("got:\n%s\nwant:\n%s", got, s.Canonical())
-		}
+	again := mustParse(t, s.Canonical())
+	if again.Canonical() != s.Canonical() || indexPaths(again) != indexPaths(s) {
+		t.Fatalf("got:\n%s\nwant:\n%s", again.Canonical(), s.Canonical())
+	}
+	interpreted := proto.CloneOf(s.layout) // A descriptor has only the options that could be interpreted.
+	takeOptions(interpreted, anyOption)
+	if got := mustParse(t, s.Serialized()).Structure(); got != s.print(interpreted, plainStyle) {
+		t.Fatalf("the descriptor is:\n%s\nwant:\n%s", got, s.Structure())
 	}
 	normal := mustParse(t, s.Normalized())
 	if normal.Canonical() != s.Normalized() || normal.Normalized() != s.Normalized() {
 		t.Fatalf("the normal form changes from:\n%s\nto:\n%s", s.Normalized(), normal.Normalized())
 	}
-	if reasons, _ := normal.CheckReads(s); reasons != nil || indexPaths(normal) != indexPaths(s) {
+	withoutEntries := mustParse(t, s.Structure()+"\n") // as a serializer counts that asks for normalization
+	if reasons, _ := normal.CheckReads(s); reasons != nil || indexPaths(normal) != indexPaths(withoutEntries) {
 		t.Fatalf("%v: the normal form:\n%s\ndiffers from:\n%s", reasons, s.Normalized(), s.Canonical())
 	}
 }
@@ -121,14 +126,33 @@ func TestParse_JavaDialect(t *testing.T) {
 		`message A { int32 n = 1 [(confluent.field_meta).doc = "d"]; }`: `import "confluent/meta.proto";
 			message A { int32 n = 1 [(confluent.field_meta) = {doc: "d"}]; }`,
 	} {
-		if got := mustParse(t, p3+dialect).Canonical(); got != mustParse(t, p3+standard).Canonical() {
+		if got := mustParse(t, p3+dialect).Structure(); got != mustParse(t, p3+standard).Canonical() {
 			t.Error(got)
 		}
 	}
 }
 
+func TestParse_KeepsWhatOnlyProtocRefuses(t *testing.T) {
+	for text, want := range map[string]string{
+		`message A { oneof o {} option (x) = [1, {a: [2, 3]}]; }`:          "option (x) = 1;\n  option (x) = {a: [ 2, 3 ]};",
+		`message A { string s = 1 [packed = true, (x).y = ["\d", "b"]]; }`: `[packed = true, (x).y = "d", (x).y = "b"]`,
+		`option made_up = 1.0;`: "option made_up = 1.0;",
+		`import "v.proto"; message A { int32 n = 1 [(v.r).i = {gt: -1, s: "- ."}]; }`: `[(v.r).i = {gt: -1, s: "- ."}]`,
+		`enum E { UNKNOWN = 0; } enum F { UNKNOWN = 0; }`:                             "enum F {\n  UNKNOWN = 0;",
+		`message A { B B = 1; message B {} }`:                                         ".A.B B = 1;",
+		`message A { google.protobuf.Timestamp at = 1; }`:                             `import "google/protobuf/timestamp.proto";`,
+		`message A { int32 a_b = 1; int32 aB = 2; reserved 2; }`:                      "aB = 2",
+	} {
+		s := mustParse(t, p3+text)
+		checkForms(t, s)
+		if !strings.Contains(s.Canonical(), want) {
+			t.Errorf("%s lacks %s", s.Canonical(), want)
+		}
+	}
+}
+
 func TestParse_StoredIsLenient(t *testing.T) {
-	text := p3 + `option made_up = 1; message A { E e = 1 [(no.such) = 1]; } enum E { ONE = 1; UNO = 1; }`
+	text := p3 + `message A { E e = 1 [(no.such) = 1]; } enum E { ONE = 1; UNO = 1; } message B { A a = 1; A b = 1; }`
 	if _, err := Parse(schema.Source{Text: text}); err == nil {
 		t.Error("accepted as a new schema")
 	}
@@ -155,7 +179,7 @@ func TestParse_Errors(t *testing.T) {
 		{p3 + "\nmessage A { int32 a = ; }", "line 2, column 23: syntax error"},
 		{p3 + "\nmessage A { B b = 1; }", "line 2, column 13: field A.b: unknown type B"},
 		{p3 + "message A { int32 a = 1; int32 b = 1; }", "same tag"},
-		{`import "testdata/proto3.proto";`, `line 1, column 1: import "testdata/proto3.proto": no reference`},
+		{`import "testdata/proto3.proto"; message A { optional demo.Known k = 1; }`, `line 1, column 1: import "testdata/proto3.proto": no reference`},
 		{`import "loop";`, "cycle"},
 		{`import "bad";`, `import "bad": line 3, column 1`},
 		{withMessage(&messageProto{Name: new("A {} message B")}), "not a valid name"},
@@ -211,6 +235,7 @@ func TestCheckReads(t *testing.T) {
 		{p3, "oneof o { int32 a = 1; int32 b = 2; }", "oneof renamed { int32 a = 1; int32 b = 2; }", ""},
 		{p3, "optional int32 a = 1; optional string b = 2;", "int32 a = 1; repeated string b = 2;", ""},
 		{p3, "int32 a = 1;", "sint32 a = 1;", "A.a (field 1): the reader's type sint32 cannot read the writer's type int32"},
+		{p3, "oneof o { int32 a = 1; int32 b = 2; }", "oneof o { int32 a = 1; } int32 b = 2;", ""},
 		{p3, "float a = 1;", "double a = 1;", "cannot read"},
 		{p3, "A a = 1;", "bytes a = 1;", "cannot read"},
 		{p3, "A a = 1;", "B a = 1; message B {}", "type A.B cannot read"},
@@ -242,7 +267,21 @@ func TestCheckReads_FollowsReferences(t *testing.T) {
 	}
 }
 
+func TestCheckReads_ImportMayChangeItsPackage(t *testing.T) {
+	with := func(pkg, kind string) *parsed {
+		return mustParse(t, p3+`import "b"; message A { `+pkg+".B b = 1; }",
+			schema.Import{Name: "b", Text: p3 + "package " + pkg + "; message B { " + kind + " n = 1; }"})
+	}
+	for kind, want := range map[string]int{"int64": 0, "string": 1} {
+		if reasons, _ := with("v2", kind).CheckReads(with("v1", "int32")); len(reasons) != want {
+			t.Errorf("%s: got %q", kind, reasons)
+		}
+	}
+}
+
 func FuzzParse(f *testing.F) {
+	f.Add([]byte(spelledEvent))
+	f.Add([]byte(plainEvent + `option (a).b = {c: -1.5 d: ["e"]}; option (f) = [1, "\d"];`))
 	for _, name := range samples {
 		raw, _ := decodeBase64(mustParse(f, sample(f, name)).Serialized())
 		f.Add(raw)

@@ -194,7 +194,7 @@ func (e *encoder) wellKnown(m *message, v *jsontree.Value) *mismatch.Error {
 		return e.object(m, v)
 	case m.form == timestampForm:
 		t, err := time.Parse(time.RFC3339Nano, v.Text)
-		if err != nil || t.Unix() < minTimestamp || t.Unix() > maxTimestamp {
+		if err != nil || t.Unix() < minTimestamp || t.Unix() > maxTimestamp || isFinerThanNanos(v.Text) {
 			return expected(`a time such as "2030-01-31T12:00:00Z"`, v)
 		}
 		e.secondsAndNanos(t.Unix(), int64(t.Nanosecond()))
@@ -244,6 +244,13 @@ func (e *encoder) secondsAndNanos(seconds, nanos int64) {
 			e.out = protowire.AppendVarint(e.out, uint64(value))
 		}
 	}
+}
+
+// isFinerThanNanos reports whether a time has digits that time.Parse drops.
+func isFinerThanNanos(text string) bool {
+	_, rest, _ := strings.Cut(strings.ReplaceAll(text, ",", "."), ".")
+	zone := strings.TrimLeft(rest, "0123456789")
+	return len(strings.TrimRight(strings.TrimSuffix(rest, zone), "0")) > 9
 }
 
 func parseDuration(text string) (seconds, nanos int64, ok bool) {
