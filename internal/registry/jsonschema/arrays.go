@@ -15,9 +15,9 @@ type itemModel struct {
 
 func itemsOf(s *validator.Schema) itemModel {
 	if tuple, ok := s.Items.([]*validator.Schema); ok {
-		return itemModel{tuple, cmp.Or(asSchema(s.AdditionalItems), s.UnevaluatedItems)}
+		return itemModel{tuple, asSchema(s.AdditionalItems)}
 	}
-	return itemModel{s.PrefixItems, cmp.Or(asSchema(s.Items), s.Items2020, s.UnevaluatedItems)}
+	return itemModel{s.PrefixItems, cmp.Or(asSchema(s.Items), s.Items2020)}
 }
 
 func (m itemModel) at(i int) *validator.Schema {
@@ -27,17 +27,26 @@ func (m itemModel) at(i int) *validator.Schema {
 	return m.rest
 }
 
+func item(i int) child {
+	return child{isItem: true, constraints: func(s *validator.Schema) []*validator.Schema {
+		return present(itemsOf(s).at(i))
+	}}
+}
+
 func (k *keywordCheck) arrays() {
 	r, w := k.r, k.w
 	k.atLeast("minItems", r.MinItems, w.MinItems)
 	k.atMost("maxItems", r.MaxItems, w.MaxItems)
 	k.expect(!r.UniqueItems || w.UniqueItems, "uniqueItems")
 
-	accepted, written := itemsOf(r), itemsOf(w)
-	for i := range max(len(accepted.tuple), len(written.tuple)) {
-		k.reasons.Merge("["+strconv.Itoa(i)+"]", k.schemas(accepted.at(i), written.at(i)))
+	longest := 0
+	for _, s := range k.describers() {
+		longest = max(longest, len(itemsOf(s).tuple))
 	}
-	k.reasons.Merge("[*]", k.schemas(accepted.rest, written.rest))
+	for i := range longest {
+		k.reasons.Merge("["+strconv.Itoa(i)+"]", k.compareChild(item(i)))
+	}
+	k.reasons.Merge("[*]", k.compareChild(item(longest)))
 
 	if r.Contains == nil {
 		return

@@ -25,7 +25,12 @@ func (s *parsed) CheckReads(writer schema.Schema) (texts []string, err error) {
 		return nil, fmt.Errorf("the writer's schema: %w", err)
 	}
 	var reasons mismatch.List
-	if err := c.run(maxSteps, func() { reasons = c.schemas(c.reader.root, c.writer.root) }); err != nil {
+	err = c.run(maxSteps, func() {
+		if reasons = c.schemas(c.reader.root, c.writer.root); len(reasons) == 0 {
+			reasons = c.dynamicTargets()
+		}
+	})
+	if err != nil {
 		return nil, fmt.Errorf("comparing the schemas: %w", err)
 	}
 	return reasons.Strings(), nil

@@ -24,11 +24,26 @@ func TestCheckReads_OnlyTheWiderReadsTheNarrower(t *testing.T) {
 	)
 	list := func(typ string) string { return `"properties":{"next":{"$ref":"#"},"n":{"type":"` + typ + `"}}` }
 	deep := func(leaf string) string { return `"$ref":"#/$defs/d30","$defs":{` + doubling(leaf) + `}` }
+	sealed := func(keywords string) string {
+		return modern + `,"unevaluatedProperties":false,"unevaluatedItems":false,` + keywords
+	}
+	order := func(more string) string {
+		return sealed(`"allOf":[{"type":"object","required":["id"],"properties":{"id":` + text + more + `}}]`)
+	}
+	listOf := func(typ string) string {
+		return modern + `,"$ref":"list","$defs":{"item":{"$dynamicAnchor":"T","type":"` + typ + `"},
+			"list":{"$id":"list","items":{"$dynamicRef":"#T"},"$defs":{"t":{"$dynamicAnchor":"T"}}}}`
+	}
 	for _, c := range []struct{ wide, narrow, reason string }{
 		{list("number"), list("integer"), "$.n: the reader requires the type integer, but the writer allows number"},
 		{`"type":["string","null"]`, `"type":"string"`, "the writer allows null"},
 		{`"oneOf":[{"type":"null"},` + text + `]`, `"type":"string"`, "the writer allows null"},
 		{`"enum":[1.0,"b"]`, `"const":1`, "lacks the writer's value b"},
+		{order(`,"note":` + text), order(""), "$.note: the writer allows the property"},
+		{sealed(`"anyOf":[{"properties":{"a":{},"b":{}}}]`), sealed(`"anyOf":[{"properties":{"a":{}}}]`), "$.b: "},
+		{sealed(`"allOf":[{"prefixItems":[{},{}]}]`), sealed(`"allOf":[{"prefixItems":[{}]}]`), "$[1]: "},
+		{listOf("number"), listOf("integer"), "the type integer"},
+		{`"examples":1,"required":["a","a"]`, `"required":["a","b"]`, "$.b: only the reader requires"},
 		{`"maxLength":5`, `"maxLength":4`, "maxLength"},
 		{`"minimum":1`, `"exclusiveMinimum":1`, "exclusiveMinimum"},
 		{`"multipleOf":0.1`, `"multipleOf":0.3`, "multipleOf"},
@@ -85,10 +100,6 @@ func TestCheckReads_ListedExceptions(t *testing.T) {
 		{`{"oneOf":[{"type":"integer"},{"type":"number"}]}`, `{"type":"integer"}`, "1"},
 		{`{"format":"date"}`, `{}`, `"today"`},
 		{`{"patternProperties":{"a":false}}`, `{"patternProperties":{"b":{}},"additionalProperties":false}`, `{"ab":1}`},
-		{
-			`{` + modern + `,"unevaluatedProperties":false}`,
-			`{` + modern + `,"unevaluatedProperties":false,"allOf":[{"properties":{"a":{}}}]}`, `{"a":1}`,
-		},
 	} {
 		reader, writer := mustParse(t, c.reader), mustParse(t, c.writer)
 		if reasonsOf(t, reader, writer) != "" || validate(writer, c.value) != nil || validate(reader, c.value) == nil {
@@ -98,13 +109,18 @@ func TestCheckReads_ListedExceptions(t *testing.T) {
 }
 
 func TestProperty_CompatibleReaderAcceptsOldData(t *testing.T) {
+	t.Run("plain", func(t *testing.T) { checkOldData(t, schemagen.JSONSchema, 1700) })
+	t.Run("unevaluated", func(t *testing.T) { checkOldData(t, schemagen.UnevaluatedJSONSchema, 900) })
+}
+
+func checkOldData(t *testing.T, generate func(seed, variant uint64) string, pairs uint64) {
 	var values []string
 	for seed := range uint64(150) {
 		values = append(values, schemagen.JSONValue(seed))
 	}
 	checked := 0
-	for seed := range uint64(1700) {
-		writer, reader := mustParse(t, schemagen.JSONSchema(seed, 0)), mustParse(t, schemagen.JSONSchema(seed, 1))
+	for seed := range pairs {
+		writer, reader := mustParse(t, generate(seed, 0)), mustParse(t, generate(seed, 1))
 		if got := reasonsOf(t, writer, writer); got != "" {
 			t.Fatalf("%s does not read itself: %s", writer.Canonical(), got)
 		}

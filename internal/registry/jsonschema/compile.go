@@ -1,6 +1,7 @@
 package jsonschema
 
 import (
+	"errors"
 	"sync"
 
 	validator "github.com/santhosh-tekuri/jsonschema/v6"
@@ -26,8 +27,9 @@ const (
 
 // compiled is a schema whose references are resolved.
 type compiled struct {
-	root  *validator.Schema
-	terms map[*validator.Schema]*term
+	root    *validator.Schema
+	terms   map[*validator.Schema]*term
+	dynamic map[string]*validator.Schema // see dynamicPlaces
 
 	// The library passes no context to its callbacks, so they find the budget here, and validations take
 	// turns.
@@ -35,9 +37,19 @@ type compiled struct {
 	work budget
 }
 
+// compile repairs a schema only if it is invalid, so a valid one means what the specification says.
 func compile(source schema.Source) (*compiled, error) {
-	c := &compiled{terms: map[*validator.Schema]*term{}}
+	c, err := compileFrom(newLoader(source))
+	if err == nil || errors.Is(err, schema.ErrLimit) {
+		return c, err
+	}
 	l := newLoader(source)
+	l.repairer = &repairer{mentioned: pointerTokens(l.texts)}
+	return compileFrom(l)
+}
+
+func compileFrom(l *loader) (*compiled, error) {
+	c := &compiled{terms: map[*validator.Schema]*term{}}
 	compiler := validator.NewCompiler()
 	compiler.DefaultDraft(validator.Draft7)
 	compiler.UseLoader(l)
@@ -58,7 +70,9 @@ func compile(source schema.Source) (*compiled, error) {
 		}
 	}
 	heights, costs := map[*validator.Schema]int{}, map[*validator.Schema]int{}
-	for _, s := range reachable(entries) {
+	all := reachable(entries)
+	c.dynamic = dynamicPlaces(all)
+	for _, s := range all {
 		if err := c.buildTerm(s, heights); err != nil {
 			return nil, err
 		}

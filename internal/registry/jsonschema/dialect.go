@@ -8,10 +8,7 @@ import (
 // refuse draft 4's "exclusiveMinimum": true in a schema that names no draft.
 func adaptDialect(document any) {
 	root, _ := document.(map[string]any)
-	declared, _ := root["$schema"].(string)
-	_, address, _ := strings.Cut(strings.TrimSuffix(declared, "#"), "://json-schema.org/")
-	switch address {
-	case "draft-04/schema", "draft-06/schema", "draft-07/schema", "draft/2019-09/schema", "draft/2020-12/schema":
+	if declaredDraft(root) != 0 {
 		return
 	}
 	delete(root, "$schema")
@@ -24,4 +21,16 @@ func adaptDialect(document any) {
 	if isDraft4 {
 		root["$schema"] = "http://json-schema.org/draft-04/schema#"
 	}
+}
+
+// declaredDraft returns the draft that $schema names, or 0.
+func declaredDraft(s map[string]any) int {
+	declared, _ := s["$schema"].(string)
+	_, address, _ := strings.Cut(strings.TrimSuffix(declared, "#"), "://json-schema.org/")
+	return drafts[address]
+}
+
+var drafts = map[string]int{
+	"draft-04/schema": 4, "draft-06/schema": 6, "draft-07/schema": 7,
+	"draft/2019-09/schema": 2019, "draft/2020-12/schema": 2020,
 }

@@ -91,6 +91,16 @@ func TestParse_NamesThePlaceOfAnError(t *testing.T) {
 	}
 }
 
+func TestParse_ExcusesMoreInAStoredSchema(t *testing.T) {
+	const text = `{"type":"string","required":true,"description":null}`
+	_, err := Parse(schema.Source{Text: text})
+	wantError(t, err, "$.description")
+	stored, err := Parse(schema.Source{Text: text, Stored: true})
+	wantError(t, err, "")
+	wantError(t, validate(stored, `"a"`), "")
+	wantError(t, validate(stored, "1"), "got number, want string")
+}
+
 func TestParse_ReadsNoFileAndNoNetwork(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
 		t.Error("the server was asked")
@@ -133,6 +143,10 @@ func TestEncode_Validates(t *testing.T) {
 		{`{"propertyNames":{"maxLength":1}}`, `{"zz":1}`, "'zz'"},
 		{`{"maximum":9007199254740992}`, "9007199254740993", "maximum"},
 		{`{"minimum":1,"exclusiveMinimum":true}`, "1", "exclusiveMinimum"},
+		{`{"type":"string","examples":"a","minLength":-1}`, "1", "want string"},
+		{`{"enum":[]}`, "1", "'not' failed"},
+		{`{"$ref":"#/$defs/a","definitions":{"a":{"type":"string"},"unused":{"type":"text"}}}`, "1", "want string"},
+		{`{"items":[{"$id":"urn:x"},{"$id":"urn:x","type":["string","string"]}]}`, "[1,1]", "want string"},
 		{`{"format":"date"}`, `"today"`, "not valid date"},
 		{`{"pattern":"^(?=.*\\d)(?!a)\\p{L}"}`, `"é1"`, ""},
 		{`{"pattern":"^(?=.*\\d)(?!a)\\p{L}"}`, `"a1"`, "does not match"},
@@ -160,7 +174,9 @@ func TestDecode_ShowsInvalidValues(t *testing.T) {
 func FuzzParse(f *testing.F) {
 	for seed := range uint64(20) {
 		f.Add(schemagen.JSONSchema(seed, 0))
+		f.Add(schemagen.UnevaluatedJSONSchema(seed, 0))
 	}
+	f.Add(`{"examples":1,"items":[],"maxItems":-1,"not":{"$ref":"#/$defs/a"},"definitions":{"a":{"enum":[1,1]}}}`)
 	f.Fuzz(func(t *testing.T, text string) {
 		s, err := Parse(schema.Source{Text: text})
 		if err != nil {
@@ -177,7 +193,7 @@ func FuzzEncode(f *testing.F) {
 		f.Add(schemagen.JSONSchema(seed, 0), schemagen.JSONValue(seed))
 	}
 	f.Fuzz(func(t *testing.T, text, value string) {
-		s, err := Parse(schema.Source{Text: text})
+		s, err := Parse(schema.Source{Text: text, Stored: true})
 		if err != nil {
 			return
 		}

@@ -23,6 +23,7 @@ type keywordCheck struct {
 }
 
 func (c *comparison) keywords(reader, writer *term) mismatch.List {
+	writer = c.withInheritedType(writer)
 	widens := reader.typeName == "number" && writer.typeName == "integer"
 	if !reader.allows(writer.typeName) && !widens {
 		return mismatch.One("the reader requires the type %s, but the writer allows %s",
@@ -44,6 +45,19 @@ func (c *comparison) keywords(reader, writer *term) mismatch.List {
 		k.objects()
 	}
 	return k.reasons
+}
+
+// withInheritedType gives a term without a type the one that a part of its "allOf" or its $ref requires.
+func (c *comparison) withInheritedType(t *term) *term {
+	if t.typeName != "" {
+		return t
+	}
+	for _, part := range c.below(t.schema, conjuncts) {
+		if part.Types != nil && len(part.Types.ToStrings()) == 1 {
+			return &term{schema: t.schema, typeName: part.Types.ToStrings()[0]}
+		}
+	}
+	return t
 }
 
 // expect adds a reason unless the reader's keyword is implied by the writer's.

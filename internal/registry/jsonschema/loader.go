@@ -19,13 +19,15 @@ type loader struct {
 	addresses map[string]string    // by the relative name of an import
 	targets   map[string]bool      // the distinct ids and references that count toward maxTargets
 	loaded    map[string]*document // by address
+	stored    bool                 // Imports always are.
+	repairer  *repairer            // nil if the documents are to stay as they are
 
 	size, subschemas, pointersSize, dynamicAnchors int
 }
 
 func newLoader(source schema.Source) *loader {
 	l := &loader{texts: map[string]string{}, addresses: map[string]string{}, loaded: map[string]*document{}}
-	l.targets = map[string]bool{}
+	l.targets, l.stored = map[string]bool{}, source.Stored
 	for _, imported := range source.Imports {
 		name, _, _ := strings.Cut(imported.Name, "#")
 		address := baseURL + url.PathEscape(name)
@@ -66,6 +68,9 @@ func (l *loader) Load(address string) (any, error) {
 		return nil, tooLarge(maxPointersSize, "bytes in the paths of their subschemas")
 	}
 	l.loaded[address] = doc
+	if l.repairer != nil {
+		l.repairer.repair(doc.value, l.stored || address != rootURL)
+	}
 	adaptDialect(doc.value)
 	forEachObject(doc.value, l.redirect)
 	forEachObject(doc.value, l.countTargets)

@@ -1,7 +1,6 @@
 package jsonschema
 
 import (
-	"cmp"
 	"slices"
 
 	validator "github.com/santhosh-tekuri/jsonschema/v6"
@@ -11,26 +10,35 @@ import (
 
 func (k *keywordCheck) objects() {
 	r, w := k.r, k.w
-	for _, s := range [...]*validator.Schema{r, w} {
+	names, patterns := map[string]bool{}, map[string]bool{}
+	for _, s := range k.describers() {
 		k.spend(len(s.Properties) + len(s.PatternProperties) + len(s.Dependencies))
+		for name := range s.Properties {
+			names[name] = true
+		}
+		for p := range s.PatternProperties {
+			patterns[p.String()] = true
+		}
+	}
+	required := slices.Clone(w.Required)
+	for _, part := range k.below(w, conjuncts) {
+		required = append(required, part.Required...)
 	}
 	k.atLeast("minProperties", r.MinProperties, w.MinProperties)
 	k.atMost("maxProperties", r.MaxProperties, w.MaxProperties)
 	k.expect(k.accepts(r.PropertyNames, w.PropertyNames), "propertyNames")
-	for _, name := range k.missing(r.Required, w.Required) {
+	for _, name := range k.missing(r.Required, required) {
 		if !k.hasDefault(r.Properties[name]) {
 			k.reasons.Merge(name, mismatch.One("only the reader requires the property, and it has no default"))
 		}
 	}
-	for _, name := range sortedKeys(r.Properties) {
+	for _, name := range sortedKeys(names) {
 		k.reasons.Merge(name, k.property(name))
 	}
-	for _, name := range sortedKeys(w.Properties) {
-		if r.Properties[name] == nil {
-			k.reasons.Merge(name, k.property(name))
-		}
+	for _, text := range sortedKeys(patterns) {
+		k.reasons.Merge("[/"+text+"/]", k.compareChild(k.matching(text)))
 	}
-	k.unnamedProperties()
+	k.otherProperties()
 	k.dependents()
 }
 
@@ -52,67 +60,71 @@ func (k *keywordCheck) hasDefault(s *validator.Schema) bool {
 	return s != nil
 }
 
-// additional returns the schema of the properties that s neither names nor matches.
-func additional(s *validator.Schema) *validator.Schema {
-	return cmp.Or(asSchema(s.AdditionalProperties), s.UnevaluatedProperties, anything)
+// additional returns the schema of the properties that s neither names nor matches, if it has one.
+func additional(s *validator.Schema) []*validator.Schema {
+	return present(asSchema(s.AdditionalProperties))
 }
 
-// constraints returns the schemas that s applies to a property. There is at least one.
-func (k *keywordCheck) constraints(s *validator.Schema, name string) []*validator.Schema {
-	found := present(s.Properties[name])
-	for p, sub := range s.PatternProperties {
-		k.spend(1)
-		if p, ok := p.(*pattern); ok && k.match(p, name) {
-			found = append(found, sub)
+func (k *keywordCheck) named(name string) child {
+	return child{constraints: func(s *validator.Schema) []*validator.Schema {
+		found := present(s.Properties[name])
+		for p, sub := range s.PatternProperties {
+			k.spend(1)
+			if p, ok := p.(*pattern); ok && k.match(p, name) {
+				found = append(found, sub)
+			}
 		}
-	}
-	if len(found) == 0 {
-		return present(additional(s))
-	}
-	return found
+		if len(found) == 0 {
+			return additional(s)
+		}
+		return found
+	}}
 }
 
-// property covers open, closed and partly open objects alike: each of the reader's constraints on a property
+// matching stands for the unnamed properties that match a pattern. It assumes that they match no other.
+func (k *keywordCheck) matching(text string) child {
+	return child{constraints: func(s *validator.Schema) []*validator.Schema {
+		k.spend(len(s.PatternProperties))
+		for p, sub := range s.PatternProperties {
+			if p.String() == text {
+				return present(sub)
+			}
+		}
+		return additional(s)
+	}}
+}
+
+// compareChild covers open, closed and partly open values alike: each of the reader's constraints on a child
 // must follow from one of the writer's.
-func (k *keywordCheck) property(name string) (reasons mismatch.List) {
-	accepted, written := k.constraints(k.r, name), k.constraints(k.w, name)
-	for _, reader := range accepted {
+func (k *keywordCheck) compareChild(c child) (reasons mismatch.List) {
+	for _, reader := range k.demanded(c) {
 		var candidates []pair
-		for _, writer := range written {
+		for _, writer := range k.written(c) {
 			candidates = append(candidates, pair{k.term(reader), k.term(writer)})
 		}
 		reasons.Merge("", k.anyPair(candidates))
 	}
+	return reasons
+}
+
+func (k *keywordCheck) property(name string) mismatch.List {
+	c := k.named(name)
+	reasons := k.compareChild(c)
 	switch {
 	case len(reasons) == 0:
-	case written[0] == anything:
+	case len(c.constraints(k.r)) == 0:
+		return mismatch.One(`the writer allows the property, and the reader's "unevaluatedProperties" may reject it`)
+	case k.written(c)[0] == anything:
 		return mismatch.One("only the reader defines the property, and the writer's object is open (additionalProperties is not false), so its data may hold any value there")
-	case accepted[0] == nothing:
+	case c.constraints(k.r)[0] == nothing:
 		return mismatch.One("only the writer defines the property, and the reader's object is closed (additionalProperties is false)")
 	}
 	return reasons
 }
 
-// unnamedProperties assumes that different patterns match different names.
-func (k *keywordCheck) unnamedProperties() {
-	byText := func(s *validator.Schema) map[string]*validator.Schema {
-		schemas := map[string]*validator.Schema{}
-		for p, sub := range s.PatternProperties {
-			schemas[p.String()] = sub
-		}
-		return schemas
-	}
-	accepted, written := byText(k.r), byText(k.w)
-	for _, text := range sortedKeys(accepted) {
-		k.reasons.Merge("[/"+text+"/]", k.schemas(accepted[text], cmp.Or(written[text], additional(k.w))))
-	}
-	for _, text := range sortedKeys(written) {
-		if accepted[text] == nil {
-			k.reasons.Merge("[/"+text+"/]", k.schemas(additional(k.r), written[text]))
-		}
-	}
-	reasons := k.schemas(additional(k.r), additional(k.w))
-	if additional(k.r) == nothing {
+func (k *keywordCheck) otherProperties() {
+	reasons := k.compareChild(child{constraints: additional})
+	if asSchema(k.r.AdditionalProperties) == nothing {
 		k.expect(len(reasons) == 0, "additionalProperties")
 	} else {
 		k.reasons.Merge("*", reasons)

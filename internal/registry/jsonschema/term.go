@@ -88,7 +88,7 @@ func (c *compiled) combine(s *validator.Schema) *term {
 	if hasOwnKeywords(s) {
 		parts = append(parts, splitByType(s))
 	}
-	parts = append(parts, termsOf(append(references(s), s.AllOf...))...)
+	parts = append(parts, termsOf(conjuncts(s))...)
 	if len(s.AnyOf) > 0 {
 		parts = append(parts, &term{operator: anyOf, parts: termsOf(s.AnyOf)})
 	}

@@ -12,6 +12,36 @@ func JSONSchema(seed, variant uint64) string {
 	return d.object(append(g.members(d, 0), member("$schema", draft))...)
 }
 
+// UnevaluatedJSONSchema returns a schema of 2020-12 that has the "unevaluated" keywords beside combinations.
+func UnevaluatedJSONSchema(seed, variant uint64) string { return evaluating(dice{seed, variant}, 0) }
+
+func evaluating(d dice, depth int) string {
+	leaves := []string{"true", "false", `{"type": "number"}`, `{"type": "string"}`}
+	members := []string{
+		d.maybe(2, "properties", d.object(d.maybe(2, "a", leaves...), d.maybe(2, "b", leaves...))),
+		d.maybe(5, "patternProperties", d.object(d.maybe(2, "^x", leaves...))),
+		d.maybe(4, "prefixItems", "[true]", "[true, true]", `[{"type": "number"}]`),
+		d.maybe(9, "additionalProperties", leaves...), d.maybe(9, "items", leaves...),
+		d.maybe(9, "contains", leaves...), d.maybe(9, "required", `["a"]`, `["b"]`),
+		d.maybe(1+8*depth, "unevaluatedProperties", leaves[1:]...),
+		d.maybe(1+8*depth, "unevaluatedItems", leaves[1:]...),
+	}
+	if depth == 0 {
+		members = append(members, member("$schema", `"https://json-schema.org/draft/2020-12/schema"`))
+	}
+	sub := func(i int) string { return evaluating(d.nth(i), depth+1) }
+	switch shape := d.pick("shape", "allOf", "anyOf", "if", "dependentSchemas"); {
+	case depth == 2 || depth == 1 && !d.oneIn("nested", 4):
+	case shape == "if":
+		members = append(members, member(shape, sub(0)), d.maybe(2, "then", sub(1)), d.maybe(2, "else", sub(2)))
+	case shape == "dependentSchemas":
+		members = append(members, member(shape, d.object(member(d.pick("key", "a", "b"), sub(0)))))
+	default:
+		members = append(members, member(shape, array(sub(0), sub(1))))
+	}
+	return d.object(members...)
+}
+
 type jsonGenerator struct{ modern bool }
 
 func (g jsonGenerator) schema(d dice, depth int) string { return d.object(g.members(d, depth)...) }
