@@ -37,7 +37,7 @@ if have "the Java sources are" git javac mvn; then
   curator_tests=$(test/run -jars curator-tests)
   javac -proc:none -cp "$kafka/*" -d "$classes" test/clients/java/Checks.java # unlinted, but others use it
   git ls-files '*.java' ':!test/curator/*' ':!test/clients/flink/*' ':!test/clients/spring/*' ':!test/containers/*' ':!test/avro/*' \
-    ':!test/security/strimzi/*' | lint_java "$kafka/*:$streams/*:$curator/*"
+    ':!test/security/strimzi/*' ':!test/schemaformats/*' | lint_java "$kafka/*:$streams/*:$curator/*"
   git ls-files 'test/curator/*.java' | lint_java "$curator_tests/*"
   jars=$(test/run -jars testcontainers)
   git ls-files 'test/containers/*.java' | lint_java "$jars/*"
@@ -45,6 +45,8 @@ if have "the Java sources are" git javac mvn; then
   git ls-files 'test/avro/*.java' | lint_java "$jars/*"
   jars=$(test/run -jars strimzi)
   git ls-files 'test/security/strimzi/*.java' | lint_java "$jars/*"
+  jars=$(test/run -jars schema-formats)
+  git ls-files 'test/schemaformats/*.java' | lint_java "$jars/*"
   for application in flink spring; do
     jars=$(test/run -jars "$application")
     git ls-files "test/clients/$application/*.java" | lint_java "$jars/*"

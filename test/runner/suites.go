@@ -63,6 +63,7 @@ var suites = []spec{
 	tests("flink", "test/clients", "Flink", java, "Flink's exactly-once connector, through restores from checkpoints").
 		ifShort("Flink$/^INCREMENTING"),
 	tests("spring", "test/clients", "Spring", java, "Spring Kafka's transactions and share container"),
+	tests("schema-formats", "test/schemaformats", "SchemaFormats", java, "Protobuf and JSON Schema are read as Wire and everit read them"),
 	tests("avro", "test/avro", "Avro", java, "generated pairs of Avro schemas get the texts and verdicts of Apache Avro's Java library"),
 	tests("avro-confluent", "test/avro", "Confluent", java, "generated Avro schemas are accepted, equal and compatible as for Confluent's provider"),
 	tests("go-zookeeper", "test/clients", "GoZooKeeper", "", "the integration tests of go-zookeeper/zk"),
@@ -242,7 +243,7 @@ var groups = []group{
 	{"faults", "disk-faults memory-limit", ""},
 	{"canaries", "canaries-kafka canaries-zookeeper", ""},
 	// The longest come first, so that the jobs end at about the same time.
-	{"ci", "zkmode kubernetes lifecycle chart clock-jumps chaos mixed mirror failover console flink spring smoke recipes security differential zk-mixed linearizability curator-tests drills containers backup backup-file streams-backups behaviour manual previous-manual balancing tiered memory-cgroup avro avro-confluent raftkv start-scripts", ""},
+	{"ci", "zkmode kubernetes lifecycle chart clock-jumps chaos mixed mirror failover console flink spring smoke recipes security differential zk-mixed linearizability curator-tests drills containers backup backup-file streams-backups behaviour manual previous-manual balancing tiered memory-cgroup avro avro-confluent schema-formats raftkv start-scripts", ""},
 }
 
 // choose returns the suites that the names stand for, each once.
