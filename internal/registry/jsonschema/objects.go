@@ -113,7 +113,7 @@ func (k *keywordCheck) property(name string) mismatch.List {
 	switch {
 	case len(reasons) == 0:
 	case len(c.constraints(k.r)) == 0:
-		return mismatch.One(`the writer allows the property, and the reader's "unevaluatedProperties" may reject it`)
+		return mismatch.One(`the writer allows the property, and "unevaluatedProperties" may reject it`)
 	case k.written(c)[0] == anything:
 		return mismatch.One("only the reader defines the property, and the writer's object is open (additionalProperties is not false), so its data may hold any value there")
 	case c.constraints(k.r)[0] == nothing:

@@ -92,7 +92,8 @@ func (r *repairer) schema(value any) any {
 	repairBounds(s)
 	for _, key := range sortedKeys(s) {
 		switch key {
-		case "allOf", "anyOf", "oneOf", "not", "if", "then", "else", "items", "prefixItems", "contains", "propertyNames":
+		case "allOf", "anyOf", "oneOf", "not", "if", "then", "else", "items", "prefixItems", "contains",
+			"propertyNames":
 			s[key] = r.schema(s[key])
 		case "additionalItems", "additionalProperties", "unevaluatedItems", "unevaluatedProperties":
 			r.schema(s[key]) // These can be booleans in any draft.
@@ -190,7 +191,8 @@ func allowsType(declared any, typeName string) bool {
 
 // repairLists removes repeated elements and empty lists. An empty list of choices allows no value.
 func repairLists(s map[string]any) {
-	for _, key := range [...]string{"allOf", "required", "items", "prefixItems", "type", "enum", "anyOf", "oneOf"} {
+	keys := [...]string{"allOf", "required", "items", "prefixItems", "type", "enum", "anyOf", "oneOf"}
+	for _, key := range keys {
 		list, isList := s[key].([]any)
 		switch {
 		case !isList:

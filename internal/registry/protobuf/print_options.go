@@ -47,6 +47,8 @@ func (p *printer) defaultValue(f *fieldProto) string {
 	switch f.GetType() {
 	case descriptorpb.FieldDescriptorProto_TYPE_STRING:
 		return quote(text)
+	case descriptorpb.FieldDescriptorProto_TYPE_FLOAT, descriptorpb.FieldDescriptorProto_TYPE_DOUBLE:
+		text = p.float(text)
 	case descriptorpb.FieldDescriptorProto_TYPE_BYTES: // The descriptor has it with escapes.
 		isOneToken = skipString(text+`";`, '"') == ";"
 		text = `"` + text + `"`
@@ -55,6 +57,14 @@ func (p *printer) defaultValue(f *fieldProto) string {
 		p.failf("field %q has an invalid default", f.GetName())
 	}
 	return text
+}
+
+// float removes the plus sign from an exponent, which Java's clients cannot parse.
+func (p *printer) float(text string) string {
+	if p.style == plainStyle {
+		return text
+	}
+	return strings.Replace(text, "e+", "e", 1)
 }
 
 // options returns each option as NAME = VALUE. They are always sorted, because a descriptor has no order.
@@ -194,7 +204,7 @@ func (p *printer) optionValue(f protoreflect.FieldDescriptor, v protoreflect.Val
 		if v.String() == "-0" { // An integer would lose the sign.
 			return "-0.0"
 		}
-		return strings.ToLower(strings.TrimPrefix(v.String(), "+")) // +Inf becomes inf.
+		return p.float(strings.ToLower(strings.TrimPrefix(v.String(), "+"))) // +Inf becomes inf.
 	case protoreflect.EnumKind:
 		typeName := f.Enum().FullName()
 		if p.enums[typeName] == nil {

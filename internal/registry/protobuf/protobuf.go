@@ -11,6 +11,7 @@ package protobuf
 import (
 	"cmp"
 	"encoding/base64"
+	"strings"
 	"sync"
 
 	"github.com/bufbuild/protocompile/linker"
@@ -69,10 +70,16 @@ func layOut(file linker.Result, text string) *fileProto {
 	layout := proto.CloneOf(file.FileDescriptorProto())
 	if _, isDescriptor := decodeBase64(text); isDescriptor {
 		spellOutEntries(layout)
-	} else if former, _ := printFile(layout, plainStyle); former != text {
+	} else if !isFormerText(layout, text) {
 		moveEntriesLast(layout, isImplied)
 	}
 	return layout
+}
+
+// isFormerText reports whether text is what Kalda 0.4.0 printed for a file, or that text printed again.
+func isFormerText(file *fileProto, text string) bool {
+	former, _ := printFile(file, plainStyle)
+	return strings.ReplaceAll(former, "e+", "e") == strings.ReplaceAll(text, "e+", "e")
 }
 
 // Canonical returns the schema without comments, with full type names and sorted options.

@@ -97,6 +97,13 @@ func TestPrint_Text(t *testing.T) {
 	}
 }
 
+func TestPrint_ExponentHasNoPlus(t *testing.T) {
+	s := mustParse(t, p2+"message A { optional double d = 1 [default = 1e30]; }")
+	if !strings.Contains(s.Canonical(), "1e30") || !strings.Contains(s.FormerText(), "1e+30") {
+		t.Error(s.Canonical(), s.FormerText())
+	}
+}
+
 func serialize(file *descriptorpb.FileDescriptorProto) string {
 	raw, _ := proto.Marshal(file)
 	return base64.StdEncoding.EncodeToString(raw)
