@@ -226,3 +226,16 @@ func TestTakenPortDoesNotStopTheBroker(t *testing.T) {
 		}
 	})
 }
+
+func TestNoFirstIDWhileAnotherTopicHoldsARegistry(t *testing.T) {
+	run(t, clustertest.Config{Combined: 1}, func(r rig) {
+		for topic, key := range map[string]string{"other": `{"id":1}`, "registry-log": `{"keytype":"NOOP","magic":0}`} {
+			r.CreateTopic(topic, 1, 1, "cleanup.policy=compact")
+			r.must(r.Client().ProduceSync(r.t.Context(), &kgo.Record{Topic: topic, Key: []byte(key)}).FirstErr())
+		}
+		r.want(1, `PUT /config {"compatibility":"FULL"}`, "200")
+		r.want(1, register("a", "A"), "422 *topic registry-log")
+		r.want(1, `PUT /mode {"mode":"READWRITE"}`, "200")
+		r.want(1, register("a", "A"), "200")
+	})
+}

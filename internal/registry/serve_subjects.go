@@ -32,12 +32,27 @@ func (q *request) register() (any, error) {
 		if err == nil && r.ID > 0 && len(records) > 0 { // An import takes ids that all subjects share.
 			err = q.authorizeOnCluster()
 		}
+		if err == nil && r.ID <= 0 && s.IsUnused() {
+			err = q.checkNoForeignTopic()
+		}
 		if err != nil {
 			return nil, nil, err
 		}
 		answer, err := q.show(s, v)
 		return answer, records, err
 	})
+}
+
+// checkNoForeignTopic refuses the first id while the cluster's records may carry those of another registry.
+func (q *request) checkNoForeignTopic() error {
+	topic := q.store.FindForeignTopic(q.ctx())
+	if topic == "" {
+		return nil
+	}
+	if !q.user.Allows(acl.Describe, acl.Topic, topic) {
+		topic = "that the broker's log names"
+	}
+	return subjects.NotPermitted.Errorf("_schemas is empty, but the topic %s holds another registry (kafkastore.topic), whose ids would get new meanings. Copy its records into _schemas; see docs/how-to/take-over-schemas.md. To start a separate registry, set the mode READWRITE with PUT /mode", topic)
 }
 
 func (q *request) planRegister(

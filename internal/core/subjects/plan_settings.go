@@ -26,6 +26,8 @@ const (
 	globalScope = ":.__GLOBAL:"
 )
 
+var knownModes = []string{modeReadWrite, modeReadOnly, modeReadOnlyOverride, modeImport}
+
 // scopesOf returns the names whose settings apply to a subject. Each overrides those before it.
 // The empty name is the scope of the default context, and also the last resort of the others.
 func scopesOf(subject string) []string {
@@ -126,9 +128,8 @@ func (s *State) PlanMode(subject, mode string, force bool) ([]schemalog.Record, 
 	if err := checkSubject(subject); err != nil {
 		return nil, err
 	}
-	valid := []string{modeReadWrite, modeReadOnly, modeReadOnlyOverride, modeImport}
-	if !slices.Contains(valid, mode) {
-		return nil, InvalidMode.Errorf("Invalid mode %.100q. Valid values are %s.", mode, strings.Join(valid, ", "))
+	if !slices.Contains(knownModes, mode) {
+		return nil, InvalidMode.Errorf("Invalid mode %.100q. Valid values are %s.", mode, strings.Join(knownModes, ", "))
 	}
 	if mode == modeImport && s.Mode(subject) != modeImport && !force {
 		for v := range s.within(subject) {

@@ -8,7 +8,8 @@ import (
 	"io"
 )
 
-// Topic holds the registry's state in its only partition.
+// Topic holds the registry's state in its only partition. The name is fixed, because mirrors, backups and
+// brokers without a registry must recognize the topic too.
 const Topic = "_schemas"
 
 // The values of Key.Type.
@@ -41,6 +42,15 @@ type Key struct {
 func DecodeKey(b []byte) (k Key, err error) {
 	err = json.Unmarshal(b, &k)
 	return k, err
+}
+
+// IsKnown reports whether the key has one of the types above.
+func (k Key) IsKnown() bool {
+	switch k.Type {
+	case TypeSchema, TypeConfig, TypeMode, TypeDeleteSubject, TypeClearSubject, TypeContext, TypeNoop:
+		return true
+	}
+	return false
 }
 
 // Encode returns the current spelling of the key.

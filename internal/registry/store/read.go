@@ -25,8 +25,9 @@ const (
 )
 
 var (
-	errReload  = errors.New("_schemas was truncated or compacted past this node's position, and is being read again")
-	errDeleted = subjects.StoreError.Errorf("_schemas was deleted, and this node serves its schemas from memory. Export them or restore the topic; a restart forgets them")
+	errNoRecords = errors.New("the leader sent no records")
+	errReload    = errors.New("_schemas was truncated or compacted past this node's position, and is being read again")
+	errDeleted   = subjects.StoreError.Errorf("_schemas was deleted, and this node serves its schemas from memory. Export them or restore the topic; a restart forgets them")
 )
 
 // catchUp reads to the leader's high watermark, and publishes the state.
@@ -141,56 +142,77 @@ func (s *Store) fetch(ctx context.Context, p *meta.Partition, draft *Snapshot, l
 	from := kmsg.NewFetchRequestTopicPartition()
 	from.FetchOffset, from.LastFetchedEpoch = draft.next, draft.lastEpoch
 	from.CurrentLeaderEpoch, from.PartitionMaxBytes = p.LeaderEpoch, fetchBytes
-	req := kmsg.NewPtrFetchRequest()
-	req.Topics = []kmsg.FetchRequestTopic{
-		{Topic: schemalog.Topic, Partitions: []kmsg.FetchRequestTopicPartition{from}},
-	}
-	resp, err := call[*kmsg.FetchResponse](ctx, &s.reads, p.Leader, req)
+	answer, err := fetchPartition(ctx, broker{&s.reads, p.Leader}, schemalog.Topic, from)
 	if err != nil {
 		return err
 	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return errMalformed
-	}
-	answer := resp.Topics[0].Partitions[0]
 	if kerr.Code(answer.ErrorCode) == kerr.OffsetOutOfRange || answer.DivergingEpoch.EndOffset >= 0 {
 		return errReload
 	}
 	if err := explain(answer.ErrorCode); err != nil {
 		return err
 	}
-	for rest := answer.RecordBatches; ; {
-		var entry []byte
-		entry, rest, err = batch.NextEntry(rest)
-		if errors.Is(err, batch.ErrShort) {
-			break
-		}
-		if err == nil {
-			err = s.applyBatch(draft, entry, loading)
-		}
-		if err != nil {
-			return err
-		}
+	err = eachBatch(answer.RecordBatches, func(v batch.View) error { return s.applyBatch(draft, v, loading) })
+	if err == nil && draft.next == from.FetchOffset && draft.next < answer.HighWatermark {
+		return errNoRecords
 	}
-	if draft.next == from.FetchOffset && draft.next < answer.HighWatermark {
-		return errors.New("the leader sent no records")
-	}
-	return nil
+	return err
 }
 
-func (s *Store) applyBatch(draft *Snapshot, entry []byte, loading bool) error {
-	if err := batch.VerifyEntry(entry); err != nil {
-		return err
-	}
-	v, err := batch.Upconvert(entry, nil)
-	if err != nil {
-		return err
-	}
+func (s *Store) applyBatch(draft *Snapshot, v batch.View, loading bool) error {
 	hasGap := int64(v.BaseOffset()) != draft.next || v.Count() != v.LastOffsetDelta()+1
 	if hasGap && !loading { // Compaction may have removed the tombstone of something that the draft holds.
 		return errReload
 	}
 	draft.next, draft.lastEpoch = int64(v.LastOffset())+1, int32(v.LeaderEpoch())
+	return eachRecord(v, func(offset int64, r schemalog.Record) bool {
+		if err := draft.Apply(r); err != nil {
+			s.log.Warn("the schema registry skips a record of _schemas", "offset", offset, "error", err)
+		}
+		return true
+	})
+}
+
+func fetchPartition(
+	ctx context.Context, leader kmsg.Requestor, topic string, from kmsg.FetchRequestTopicPartition,
+) (*kmsg.FetchResponseTopicPartition, error) {
+	req := kmsg.NewPtrFetchRequest()
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{from}}}
+	resp, err := req.RequestWith(ctx, leader)
+	if err != nil {
+		return nil, err
+	}
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return nil, errMalformed
+	}
+	return &resp.Topics[0].Partitions[0], nil
+}
+
+// eachBatch visits the whole batches of a fetch, in the current format.
+func eachBatch(fetched []byte, visit func(batch.View) error) error {
+	for {
+		entry, rest, err := batch.NextEntry(fetched)
+		if errors.Is(err, batch.ErrShort) {
+			return nil
+		}
+		if err == nil {
+			err = batch.VerifyEntry(entry)
+		}
+		if err != nil {
+			return err
+		}
+		v, err := batch.Upconvert(entry, nil)
+		if err != nil {
+			return err
+		}
+		if err := visit(v); err != nil {
+			return err
+		}
+		fetched = rest
+	}
+}
+
+func eachRecord(v batch.View, visit Visitor) error {
 	if v.Control() {
 		return nil
 	}
@@ -201,9 +223,9 @@ func (s *Store) applyBatch(draft *Snapshot, entry []byte, loading bool) error {
 	defer records.Close()
 	var r batch.Record
 	for records.Next(&r) {
-		if err := draft.Apply(schemalog.Record{Key: r.Key, Value: r.Value}); err != nil {
-			offset := v.BaseOffset() + batch.Offset(r.OffsetDelta)
-			s.log.Warn("the schema registry skips a record of _schemas", "offset", offset, "error", err)
+		offset := int64(v.BaseOffset()) + int64(r.OffsetDelta)
+		if !visit(offset, schemalog.Record{Key: r.Key, Value: r.Value}) {
+			return errScanEnded
 		}
 	}
 	return records.Err()

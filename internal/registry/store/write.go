@@ -132,7 +132,8 @@ func encodeBatch(records []schemalog.Record) ([]byte, error) {
 }
 
 // checkNoForeignRegistry refuses a write while another registry runs. Its writes have no condition, so it
-// could assign an id that Kalda has just assigned.
+// could assign an id that Kalda has just assigned. One that starts between this check and the append goes
+// unnoticed, but it reads the log to its end before it writes.
 func (s *Store) checkNoForeignRegistry(ctx context.Context) error {
 	members, err := s.foreignMembers(ctx)
 	if err != nil {

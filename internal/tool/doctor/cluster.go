@@ -69,6 +69,9 @@ func (x *examination) checkCluster(ctx context.Context) {
 	live := slices.DeleteFunc(slices.Clone(c.Brokers), func(b *health.Broker) bool { return b.Fenced })
 	line := fmt.Sprintf("cluster %s at %s: %d brokers, %d topics", c.ID, x.options.Bootstrap, len(live), len(c.Topics))
 	x.recordCheck(line, x.problemSince(first))
+	if x.options.SchemasTopic != "" {
+		x.checkSchemas(ctx, c, brokers)
+	}
 	if x.options.Bundle {
 		x.attachCluster(ctx, c, server, security)
 	}

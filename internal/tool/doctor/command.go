@@ -28,6 +28,7 @@ func commandSpec() *opt.Spec {
 		opt.Value("bootstrap-server", "host:port", "Also check the running cluster at this address. Without a file, check only the cluster.").WithShort("b"),
 		opt.Value("command-config", "file", "Client TLS and SASL settings for --bootstrap-server, or TLS settings for --zookeeper. If nothing else is named to check, its bootstrap.servers is the address. By default, plaintext is tried first, and then the node's own inter-broker settings."),
 		opt.Value("zookeeper", "host:port", "Also check the running ZooKeeper ensemble at this client address. Without a file, check only the ensemble."),
+		opt.Value("schemas-topic", "name", "Also read this topic of a schema registry, and list what would change if Kalda took it over."),
 		opt.Value("bundle", "file", "Also write the findings, settings, metrics and stacks to this .tar.gz file. It holds no secrets and no records."),
 		opt.Values("override", "key=value", "Override one property of the file; repeatable."),
 		{Name: "deep", Help: "Verify every record batch, not only those after the recovery points."},
@@ -71,7 +72,7 @@ func Command(env *cli.Env, args []string) int {
 		Overrides: o.AllValues("override"), Bootstrap: o.ValueOr("bootstrap-server", ""),
 		Deep: o.Has("deep"), Repair: o.Has("repair"), AcceptLoss: o.Has("accept-loss"),
 		ZooKeeper: o.ValueOr("zookeeper", ""), Bundle: o.Has("bundle"), Strict: env.Strict(),
-		ClientFile: o.ValueOr("command-config", ""),
+		ClientFile: o.ValueOr("command-config", ""), SchemasTopic: o.ValueOr("schemas-topic", ""),
 	}
 	if len(o.Positional) == 1 {
 		options.File = o.Positional[0]
@@ -114,6 +115,9 @@ func (o *Options) chooseTargets(env *cli.Env) (err error) {
 		o.Bootstrap = cmp.Or(o.Bootstrap, o.Client["bootstrap.servers"])
 	}
 	o.CheckLocalNode = namesNode || o.Bootstrap == "" && o.ZooKeeper == ""
+	if o.SchemasTopic != "" && o.Bootstrap == "" {
+		return opt.Errorf("--schemas-topic needs --bootstrap-server")
+	}
 	if o.Bootstrap != "" {
 		_, err = kclient.ParseBootstrapServers(o.Bootstrap)
 	}

@@ -58,6 +58,7 @@ type Options struct {
 	Overrides      []string // key=value
 	Bootstrap      string   // host:port of running nodes; empty to skip the cluster checks
 	ZooKeeper      string   // client addresses of running ZooKeeper servers; empty to skip their checks
+	SchemasTopic   string   // a schema registry's topic at Bootstrap, to check for a takeover; or empty
 	Bundle         bool     // also collect what Report.WriteBundle needs
 	CheckLocalNode bool     // check the configuration and the data directories
 	Deep           bool     // verify every batch of every log
