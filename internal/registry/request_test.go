@@ -10,8 +10,10 @@ import (
 // verbatim accepts every text. The languages have fuzz targets of their own.
 type verbatim struct{}
 
-func (verbatim) Print(s subjects.Source, _ bool) (string, error)   { return s.Text, nil }
-func (verbatim) CheckReads(_, _ subjects.Source) ([]string, error) { return nil, nil }
+func (verbatim) Print(s subjects.Source, _ bool) (string, error)          { return s.Text, nil }
+func (verbatim) Structure(s subjects.Source) (string, error)              { return s.Text, nil }
+func (verbatim) Violations(subjects.Source) ([]subjects.Violation, error) { return nil, nil }
+func (verbatim) CheckReads(_, _ subjects.Source) ([]string, error)        { return nil, nil }
 
 // Whatever is accepted can be read back from the log, and a repeated registration adds nothing.
 func FuzzRequestBodies(f *testing.F) {
