@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"regexp"
 	"strconv"
+	"sync"
 
 	"github.com/kalda/kalda/internal/core/subjects"
 )
@@ -13,9 +14,13 @@ import (
 
 var (
 	// inlineTags matches the text of a schema that may have tags, in any of the languages.
-	inlineTags = regexp.MustCompile(`"confluent:tags"|_meta\)[^;]*\btags\b`)
+	inlineTags = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`"confluent:tags"|_meta\)[^;]*\btags\b`)
+	})
 	// extensions matches a Protobuf text that may declare an extension, or use one as an option.
-	extensions = regexp.MustCompile(`\b(extend|extensions)\s|(\boption|[\[,])\s*\(`)
+	extensions = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`\b(extend|extensions)\s|(\boption|[\[,])\s*\(`)
+	})
 )
 
 func errUnsupported(what string) error {
@@ -45,7 +50,7 @@ func checkFormat(format string, v *subjects.Version) error {
 	switch {
 	case format == "resolved" && v.Type == "" && len(v.References) > 0:
 		return errUnsupported("format=resolved for a schema with references")
-	case format == "ignore_extensions" && v.Type == "PROTOBUF" && extensions.MatchString(v.Text):
+	case format == "ignore_extensions" && v.Type == "PROTOBUF" && extensions().MatchString(v.Text):
 		return errUnsupported("format=ignore_extensions for a schema with extensions")
 	}
 	return nil
@@ -66,7 +71,7 @@ func (b *registration) checkTags(previous *subjects.Version) error {
 		return errUnsupported("the field schemaTagsToAdd")
 	case len(b.TagsToRemove) > 0:
 		return errUnsupported("the field schemaTagsToRemove")
-	case b.PropagateTags && previous != nil && inlineTags.MatchString(previous.Text):
+	case b.PropagateTags && previous != nil && inlineTags().MatchString(previous.Text):
 		return errUnsupported("the field propagateSchemaTags after a version with tags")
 	}
 	return nil
