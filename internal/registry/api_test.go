@@ -62,6 +62,12 @@ func TestBoundsAndCrossSiteRequests(t *testing.T) {
 	})
 }
 
+func TestSchemaMustFitTheMemoryLimit(t *testing.T) {
+	run(t, clustertest.Config{Combined: 1, Properties: []string{"kalda.memory.limit=134217728"}}, func(r rig) {
+		r.want(1, `POST /subjects/a/versions {"schema":"[`+strings.Repeat("1,", 1<<17)+`1]"}`, "422 *kalda.memory.limit")
+	})
+}
+
 func TestLoginsAndACLs(t *testing.T) {
 	run(t, clustertest.Config{Combined: 1, Stopped: true}, func(r rig) {
 		n := r.Node(1)

@@ -29,11 +29,15 @@ const (
 	// A decoded value takes up to 400 bytes, and each level a frame of the stack. A schema's text is one value.
 	maxBodyValues = 1 << 15
 	maxBodyDepth  = 100
+	// A schema's text may have one value for each limitPerValue bytes of the node's memory limit. Parsing takes
+	// about 300 bytes for each, before a language's own bounds apply.
+	limitPerValue = 1 << 10
 )
 
 // Registry is a node's schema registry. It is safe for concurrent use.
 type Registry struct {
 	clusterID   string
+	memoryLimit memory.Limit
 	store       *store.Store
 	schemas     *schemaCache
 	routes      []route
@@ -47,7 +51,7 @@ type Registry struct {
 // New returns a Registry that has no state until Run.
 func New(cfg store.Config, limit memory.Limit) *Registry {
 	return &Registry{
-		clusterID: cfg.ClusterID, store: store.New(cfg), routes: routes(),
+		clusterID: cfg.ClusterID, store: store.New(cfg), routes: routes(), memoryLimit: limit,
 		schemas:     newSchemaCache(limit.Fit(memory.ParsedSchemas, maxCacheBytes)),
 		largeBodies: newSlots(maxLargeBodies),
 		writers:     perclient.New[sender](1),

@@ -11,7 +11,7 @@ import (
 type verbatim struct{}
 
 func (verbatim) Print(s subjects.Source, _ bool) (string, error)          { return s.Text, nil }
-func (verbatim) Structure(s subjects.Source) (string, error)              { return s.Text, nil }
+func (verbatim) Structure(s subjects.Source, _ bool) (string, error)      { return s.Text, nil }
 func (verbatim) Violations(subjects.Source) ([]subjects.Violation, error) { return nil, nil }
 func (verbatim) CheckReads(_, _ subjects.Source) ([]string, error)        { return nil, nil }
 

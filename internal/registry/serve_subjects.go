@@ -9,16 +9,25 @@ import (
 	"github.com/kalda/kalda/internal/format/schemalog"
 )
 
-func (q *request) decodeSchema(into interface{ CheckSize() error }) error {
-	if err := q.decodeBody(into); err != nil {
+// decodeSchema decodes the body, of which r is a part or the whole, and checks its size.
+func (q *request) decodeSchema(body any, r *subjects.Request) error {
+	if err := q.decodeBody(body); err != nil {
 		return err
 	}
-	return into.CheckSize()
+	if err := r.CheckSize(); err != nil {
+		return err
+	}
+	values, _ := schemalog.Measure([]byte(r.Text))
+	allowed := int(q.memoryLimit / limitPerValue)
+	if allowed > 0 && values > allowed {
+		return subjects.TooLarge.Errorf("The schema has more than the %d values that kalda.memory.limit has room for", allowed)
+	}
+	return nil
 }
 
 func (q *request) register() (any, error) {
 	var r registration
-	if err := q.decodeSchema(&r); err != nil {
+	if err := q.decodeSchema(&r, &r.Request); err != nil {
 		return nil, err
 	}
 	return q.write(func(s *subjects.State) (any, []schemalog.Record, error) {
@@ -75,7 +84,7 @@ func (q *request) planRegister(
 
 func (q *request) lookUp() (any, error) {
 	var r subjects.Request
-	if err := q.decodeSchema(&r); err != nil {
+	if err := q.decodeSchema(&r, &r); err != nil {
 		return nil, err
 	}
 	return q.read(func(s *subjects.State) (any, error) {
@@ -96,7 +105,7 @@ func (q *request) lookUp() (any, error) {
 func (q *request) checkCompatibility() (any, error) {
 	var r subjects.Request
 	var number int32
-	err := q.decodeSchema(&r)
+	err := q.decodeSchema(&r, &r)
 	if err == nil && q.arg != "" {
 		number, err = q.versionNumber()
 	}
