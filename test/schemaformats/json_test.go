@@ -48,7 +48,7 @@ func compareJSON(t *testing.T, ask oracle) {
 	rand.New(rand.NewPCG(seed, 0)).Shuffle(len(texts), reflect.Swapper(texts))
 	texts = texts[:min(len(texts), suite.Rounds(len(texts), 1500))]
 	texts = append(texts, readLines(t, "testdata/json.txt")...)
-	for i := range uint64(suite.Rounds(2000, 200)) {
+	for i := range uint64(suite.Rounds(2000, 400)) {
 		texts = append(texts, schemagen.JSONSchema(seed<<32+2*i+1, 0)) // An odd seed gives draft 7.
 	}
 	var values []json.RawMessage
