@@ -13,9 +13,12 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/testing/clustertest"
 	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/kclient"
+	"github.com/kalda/kalda/internal/web/kafkaquery"
 )
 
 // expectJSON checks that a command with --json prints one JSON value, whose compact form matches want.
@@ -90,6 +93,43 @@ func TestJSON_ListingsAndDescriptions(t *testing.T) {
 		if out != "" || code != 1 || !strings.Contains(errs, want) {
 			t.Errorf("%s: %d %q %q", line, code, out, errs)
 		}
+	}
+}
+
+func TestJSON_StreamsAndShareGroups(t *testing.T) {
+	b := " -b " + newStreamsCluster(t).address
+	expectOutput(t, "share-groups --group s --reset-offsets --topic in --to-offset 2 --execute"+b, "", "NEW-OFFSET")
+	expectJSON(t, "share-groups --describe --group s"+b, `"offset":2,"partition":0,"topic":"in"`)
+	expectJSON(t, "streams-groups --describe --group live"+b, `"tasks":{"active":{".*"member":"[^}]*"offset":3`)
+	expectJSON(t, "streams-groups --describe --group idle"+b, `"members":\[\].*"offset":3`)
+	expectJSON(t, "lag s idle --topic in"+b, `"group":"idle","lag":\d.*"group":"s","lag":\d`)
+}
+
+// Apache's brokers do not report the times of offsets, so the records are read.
+func TestLag_AgeFromRecords(t *testing.T) {
+	env := &cli.Env{Err: t.Output(), Getenv: os.Getenv}
+	address := startDefaultNode(t)
+	expectOutput(t, "produce a first -b "+address, "", "exit 0")
+	client, err := kclient.ConnectByTopicNames(env, address, kclient.Props{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	produced := client.ProduceSync(t.Context(), &kgo.Record{Topic: "a", Timestamp: time.Now().Add(-time.Hour)})
+	md, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), client)
+	if err != nil || produced.FirstErr() != nil {
+		t.Fatal(err, produced.FirstErr())
+	}
+	cluster, err := kafkaquery.ForClient(md, func(id int32) kmsg.Requestor { return client.Broker(int(id)) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	group := &kafkaquery.Group{Offsets: []kafkaquery.Offset{
+		{Partition: kafkaquery.Partition{Topic: "a"}, Next: 1, End: 2, Lag: 1, Age: kafkaquery.Unknown},
+	}}
+	err = cluster.ReadAges(t.Context(), []*kafkaquery.Group{group})
+	if age := group.Offsets[0].Age; err != nil || age.Round(time.Hour) != time.Hour {
+		t.Errorf("got %v, %v", age, err)
 	}
 }
 

@@ -66,7 +66,9 @@ func (v *topicView) overridesJSON() cli.Object {
 }
 
 // resourceConfigsJSON describes the entity's own settings, or all. The value of a secret is null.
-func resourceConfigsJSON(e entity, configs []kmsg.DescribeConfigsResponseResourceConfig, all bool) cli.Object {
+func resourceConfigsJSON(
+	e entity, configs []kmsg.DescribeConfigsResponseResourceConfig, all bool,
+) cli.Object {
 	values, sources := cli.Object{}, cli.Object{}
 	for _, c := range configs {
 		if !all && !isSetOnEntity(e, &c) {
@@ -155,7 +157,9 @@ func nodeJSON(n *kmsg.DescribeClusterResponseBroker) cli.Object {
 	return cli.Object{"id": n.NodeID, "host": n.Host, "port": n.Port, "rack": n.Rack, "fenced": n.IsFenced}
 }
 
-func apiVersionsJSON(n *kmsg.DescribeClusterResponseBroker, keys []kmsg.ApiVersionsResponseApiKey) cli.Object {
+func apiVersionsJSON(
+	n *kmsg.DescribeClusterResponseBroker, keys []kmsg.ApiVersionsResponseApiKey,
+) cli.Object {
 	var apis []cli.Object
 	for _, k := range keys {
 		apis = append(apis, cli.Object{

@@ -12,8 +12,8 @@ import (
 // maxMonths is the largest number for which a retention such as 6m may have been meant in months.
 const maxMonths = 24
 
-// convertUnits replaces values such as 7d and 10GiB with the numbers that brokers take. It leaves unknown keys
-// alone, which may belong to a plugin.
+// convertUnits replaces values such as 7d and 10GiB with the numbers that brokers take. It leaves unknown
+// keys alone, which may belong to a plugin.
 func convertUnits(settings []setting) error {
 	for i, s := range settings {
 		known := cmp.Or(config.TopicKey(s.key), config.BrokerKey(s.key), config.GroupKey(s.key),

@@ -48,8 +48,8 @@ func NullIfNegative[N int32 | int64](n N) any {
 // StartJSON acts on the option of JSONFlag. Env.Parse calls it; a tool that uses its Spec directly must do so
 // itself.
 func (env *Env) StartJSON(s *opt.Spec, o *opt.Options) {
-	isChosen := slices.ContainsFunc(s.Flags, func(f opt.Flag) bool { return f.SelectsJSONArray && o.Has(f.Name) })
-	if !isChosen || o.Has("help", "version") || env.outcome == nil {
+	isChosen := func(f opt.Flag) bool { return f.SelectsJSONArray && o.Has(f.Name) }
+	if !slices.ContainsFunc(s.Flags, isChosen) || o.Has("help", "version") || env.outcome == nil {
 		return
 	}
 	env.outcome.strictOption.Store(true)

@@ -9,8 +9,8 @@ import (
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
-// ProfileVariable names a saved profile or a client file, from which a tool takes the address and the login of
-// a cluster.
+// ProfileVariable names a saved profile or a client file, from which a tool takes the address and the login
+// of a cluster.
 const ProfileVariable = "KALDA_PROFILE"
 
 // ProfileFile returns the client file of the profile in use, or "". A saved name comes before a file of that
@@ -106,7 +106,8 @@ func clientFileOptions(s *opt.Spec) []string {
 	return slices.DeleteFunc(names, func(name string) bool { return !hasFlag(s, name, "file") })
 }
 
-// hasFlag also compares the placeholder, because in some tools --broker-list takes ids, and --config a setting.
+// hasFlag also compares the placeholder, because in some tools --broker-list takes ids, and --config a
+// setting.
 func hasFlag(s *opt.Spec, name, placeholder string) bool {
 	return slices.ContainsFunc(s.Flags, func(f opt.Flag) bool {
 		return f.Name == name && strings.HasPrefix(f.Arg, placeholder)

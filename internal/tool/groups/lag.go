@@ -75,7 +75,9 @@ func showLag(env *cli.Env, o *opt.Options) error {
 }
 
 // findGroups returns the named groups, or all if there is no name.
-func findGroups(ctx context.Context, cluster *kafkaquery.Cluster, names []string) ([]*kafkaquery.Group, error) {
+func findGroups(
+	ctx context.Context, cluster *kafkaquery.Cluster, names []string,
+) ([]*kafkaquery.Group, error) {
 	groups, err := cluster.Groups(ctx)
 	if len(names) == 0 {
 		return groups, err
