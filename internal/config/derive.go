@@ -20,6 +20,7 @@ func (l *loader) derive() {
 		l.deriveProtocols, l.deriveListeners, l.deriveInterBrokerListener, l.deriveDirs, l.deriveHTTPListener,
 		l.checkRetentionAndRollTimes, l.checkRelatedKeys, l.checkGroupLimits, l.deriveControlListener,
 		l.checkAuthentication, l.checkAuthorization, l.rejectUnenforceableSecurity, l.deriveRemoteStore,
+		l.deriveTopicPatterns,
 	) {
 		step()
 		if len(l.errs) > 0 {

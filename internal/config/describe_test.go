@@ -99,6 +99,11 @@ var intendedDifferences = map[string]string{
 	"broker_1.txt kalda.request.slow.ms":                        "ours",
 	"broker_1.txt kalda.schema.registry.foreign.group.id":       "ours",
 	"broker_1.txt kalda.schema.registry.listener":               "ours",
+	"broker_1.txt kalda.topic.rules.max.partitions":             "ours",
+	"broker_1.txt kalda.topic.rules.min.insync.replicas":        "ours",
+	"broker_1.txt kalda.topic.rules.min.replication.factor":     "ours",
+	"broker_1.txt kalda.topic.rules.name.pattern":               "ours",
+	"broker_1.txt kalda.topic.rules.protected.pattern":          "ours",
 
 	"broker_1.txt kalda.balancer.enable":                    "ours",
 	"broker_1.txt kalda.balancer.interval.ms":               "ours",

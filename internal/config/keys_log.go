@@ -4,7 +4,7 @@ package config
 var logKeys = []Key{
 	{
 		Name: "alter.config.policy.class.name", Type: Class, Default: Null, Status: Unimplemented,
-		Doc: "Java class that validates changes of configs. " +
+		Doc: "Java class that validates changes of configs. Use the kalda.topic.rules keys instead. " +
 			"Kalda cannot load Java classes, and refuses to start if this is set on a node that runs in ZooKeeper mode or uses ACLs, TLS or SASL.",
 	},
 	{
@@ -34,7 +34,8 @@ var logKeys = []Key{
 	},
 	{
 		Name: "create.topic.policy.class.name", Type: Class, Default: Null, Status: Unimplemented,
-		Doc: "Java class that validates new topics. Kalda cannot load Java classes, and refuses to start if this is set on a node that runs in ZooKeeper mode or uses ACLs, TLS or SASL.",
+		Doc: "Java class that validates new topics. Use the kalda.topic.rules keys instead. " +
+			"Kalda cannot load Java classes, and refuses to start if this is set on a node that runs in ZooKeeper mode or uses ACLs, TLS or SASL.",
 	},
 	{
 		Name: "default.replication.factor", Type: Int, Default: "1",

@@ -161,7 +161,11 @@ func (l *loader) checkValues() {
 		}
 	}
 	if len(unimplemented) > 0 {
-		l.warnings = append(l.warnings, l.locationOf("")+"not supported in this release, no effect: "+l.formatKeysWithLines(unimplemented))
+		warning := "not supported in this release, no effect: " + l.formatKeysWithLines(unimplemented)
+		if slices.ContainsFunc(unimplemented, namesPolicyClass) {
+			warning += policyAdvice
+		}
+		l.warnings = append(l.warnings, l.locationOf("")+warning)
 	}
 	if len(inapplicable) > 0 {
 		warning := "not applicable to Kalda, no effect (docs/reference/configuration.md says why): " + l.formatKeysWithLines(inapplicable)

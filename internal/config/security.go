@@ -163,9 +163,14 @@ func (l *loader) rejectUnenforceableSecurity() {
 	for _, key := range []setting.String{
 		setting.CreateTopicPolicyClassName, setting.AlterConfigPolicyClassName, setting.ClientQuotaCallbackClass,
 	} {
-		if l.String(key) != "" {
-			l.fail(key.Name(), "Kalda cannot load Java classes, so it would allow what this class forbids; remove the key")
+		if l.String(key) == "" {
+			continue
 		}
+		reason := "Kalda cannot load Java classes, so it would allow what this class forbids; remove the key"
+		if namesPolicyClass(key.Name()) {
+			reason += policyAdvice
+		}
+		l.fail(key.Name(), reason)
 	}
 	for _, key := range []setting.String{setting.DelegationTokenSecretKey, setting.DelegationTokenMasterKey} {
 		if err := l.Unresolved(key); err != nil {

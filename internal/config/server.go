@@ -1,5 +1,7 @@
 package config
 
+import "regexp"
+
 // The security protocols, numbered as in the Kafka protocol.
 const (
 	Plaintext     int16 = 0
@@ -40,6 +42,9 @@ type Server struct {
 	Controller bool // process.roles includes controller.
 	// ZooKeeper is nil in KRaft mode. Otherwise NodeID may be -1; see WithNodeID.
 	ZooKeeper *ZooKeeper
+
+	// The patterns of the kalda.topic.rules keys, or nil. They match whole names.
+	TopicNames, ProtectedTopics *regexp.Regexp
 
 	BrokerListeners         []Listener // to bind, for clients and brokers
 	ControllerListeners     []Listener // to bind, for controllers

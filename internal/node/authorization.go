@@ -20,6 +20,14 @@ func newAuthorizer(c *config.Server, logs *obs.Logs) *authorizer.Authorizer {
 	return authorizer.New(authorizer.PolicyOf(c), logs.Named("authorizer"))
 }
 
+// topicName returns "" for an unknown id.
+func (n *Node) topicName(id [16]byte) string {
+	if t := n.image.Load().TopicByID(id); t != nil {
+		return t.Name
+	}
+	return ""
+}
+
 func tokenRules(c *config.Server) meta.TokenRules {
 	return meta.TokenRules{
 		Secret:      []byte(c.String(setting.DelegationTokenSecretKey)),

@@ -53,7 +53,7 @@ func (n *Node) serveClients() error {
 	n.security.StartServing()
 	n.listeners.mu.Lock()
 	defer n.listeners.mu.Unlock()
-	n.listeners.table = n.broker.APITable().WithOldVersions(oldClients{n})
+	n.listeners.table = n.broker.APITable().WithOldVersions(oldClients{n}).WithAuditor(n.audit.Observe)
 	return n.serve(n.listeners.bound, n.listeners.table)
 }
 

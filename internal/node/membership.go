@@ -32,6 +32,7 @@ func (n *kraftNode) buildMembership() {
 		n.ctlAPI = &controllerapi.Server{
 			ClusterID: n.id.cluster, NodeID: n.cfg.NodeID, Quorum: n.quorum, Controller: n.ctl,
 			Authorizer:   n.authorizer,
+			Audit:        n.audit,
 			AnswerHealth: n.answerAsController,
 			AlterLoggers: dynconfig.Loggers{NodeID: meta.NodeID(n.cfg.NodeID), Logs: n.logs}.Alter,
 		}
@@ -128,7 +129,8 @@ func (n *Node) warnOfIgnoredDefaults() {
 }
 
 func (n *kraftNode) controllerTable() *wire.Table {
-	return n.ctlAPI.Table(n.controllerDescriber().APIs()...).WithOldVersions(oldClients{n.Node})
+	table := n.ctlAPI.Table(n.controllerDescriber().APIs()...)
+	return table.WithOldVersions(oldClients{n.Node}).WithAuditor(n.audit.Observe)
 }
 
 func (n *kraftNode) controllerDescriber() *broker.Describer {

@@ -17,6 +17,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/diskwatch"
 	"github.com/kalda/kalda/internal/disk/reserve"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/kafka/audit"
 	"github.com/kalda/kalda/internal/kafka/authn"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/broker"
@@ -40,6 +41,7 @@ import (
 type Node struct {
 	remoteStore objectstore.Store
 	authorizer  *authorizer.Authorizer // nil: none is configured
+	audit       *audit.Trail
 
 	cfg  *config.Server
 	logs *obs.Logs
@@ -151,6 +153,7 @@ func startOnce(ctx context.Context, o Options) (*Node, error) {
 	n.image.Store(meta.Empty())
 	n.unready.Store(new("starting"))
 	n.authorizer = newAuthorizer(n.cfg, n.logs)
+	n.audit = audit.New(n.logs.Named("audit"), n.topicName)
 	n.source = newSource(n)
 	n.httpAccess = sync.OnceValues(n.loadHTTPAccess)
 	n.reachable.Peers, n.reachable.Log = n.callers, n.log
@@ -252,6 +255,7 @@ func (n *Node) buildBroker() error {
 	c.Incarnation, c.Network = n.incarnation, n.security.Client(n.cfg.InterBrokerListener)
 	c.LogFiles = n.descriptors.logs
 	c.Authorizer, c.Tokens = n.authorizer, tokenRules(n.cfg)
+	c.Audit = n.audit
 	c.HasAdvertisedHost = map[string]bool{}
 	for _, l := range n.cfg.BrokerListeners {
 		c.HasAdvertisedHost[l.Name] = n.cfg.HasAdvertisedHost(l.Name)

@@ -35,6 +35,7 @@ func (n *Node) buildRegistry() {
 		CheckACLs:    n.checkAccessRules,
 		ForeignGroup: n.cfg.String(setting.KaldaSchemaRegistryForeignGroupID), Log: n.logs.Named("registry"),
 	}, n.memory)
+	n.registry.Audit = n.audit
 	n.registry.RegisterMetrics(n.reg)
 }
 

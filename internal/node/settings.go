@@ -65,6 +65,13 @@ func controllerConfig(c *config.Server, id identity) controller.Config {
 			MinISR:                c.Int(setting.MinInSyncReplicas),
 			Unclean:               c.Bool(setting.UncleanLeaderElectionEnable),
 			TopicDeletionDisabled: !c.Bool(setting.DeleteTopicEnable),
+			Topics: meta.TopicRules{
+				MinReplicationFactor: c.Int(setting.KaldaTopicRulesMinReplicationFactor),
+				MinISR:               c.Int(setting.KaldaTopicRulesMinInSyncReplicas),
+				MaxPartitions:        c.Int(setting.KaldaTopicRulesMaxPartitions),
+				Names:                c.TopicNames,
+				Protected:            c.ProtectedTopics,
+			},
 		},
 		Broker:                c.Broker,
 		FastFailover:          c.Bool(setting.KaldaFastFailoverEnable),

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/memory"
+	"github.com/kalda/kalda/internal/kafka/audit"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/registry/store"
@@ -36,6 +37,8 @@ const (
 
 // Registry is a node's schema registry. It is safe for concurrent use.
 type Registry struct {
+	Audit *audit.Trail // It may be set before the first request.
+
 	clusterID   string
 	memoryLimit memory.Limit
 	store       *store.Store

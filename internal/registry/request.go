@@ -28,6 +28,7 @@ type request struct {
 	context, subject, arg string
 
 	hasLargeBody bool
+	triedCommit  bool
 	timed        context.Context // nil until the first call of ctx
 	cancel       context.CancelFunc
 }

@@ -87,7 +87,7 @@ func (q *request) dispatch() (any, error) {
 		subject, arg, ok := r.match(path)
 		if ok && r.method == method {
 			q.subject, q.arg = subjects.Qualify(q.context, subject), arg
-			return r.serve(q)
+			return q.serveAudited(r)
 		}
 		if ok {
 			status = http.StatusMethodNotAllowed

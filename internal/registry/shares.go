@@ -47,5 +47,6 @@ func (q *request) commit(plan store.Plan, repeatable bool) error {
 		return errTimeout
 	}
 	defer q.writers.Release(q.user.Client())
+	q.triedCommit = true
 	return q.store.Write(q.ctx(), plan, repeatable)
 }

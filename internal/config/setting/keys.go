@@ -64,6 +64,9 @@ var (
 	KaldaMaxQuotaClients                             = Int{"kalda.max.quota.clients"}
 	KaldaMaxTelemetryClients                         = Int{"kalda.max.telemetry.clients"}
 	KaldaMaxTelemetryMetricsPerClient                = Int{"kalda.max.telemetry.metrics.per.client"}
+	KaldaTopicRulesMaxPartitions                     = Int{"kalda.topic.rules.max.partitions"}
+	KaldaTopicRulesMinInSyncReplicas                 = Int{"kalda.topic.rules.min.insync.replicas"}
+	KaldaTopicRulesMinReplicationFactor              = Int{"kalda.topic.rules.min.replication.factor"}
 	LogCleanerIOBufferSize                           = Int{"log.cleaner.io.buffer.size"}
 	LogCleanerThreads                                = Int{"log.cleaner.threads"}
 	MaxConnections                                   = Int{"max.connections"}
@@ -192,6 +195,8 @@ var (
 	KaldaRemoteStorageURL                           = String{"kalda.remote.storage.url"}
 	KaldaSchemaRegistryForeignGroupID               = String{"kalda.schema.registry.foreign.group.id"}
 	KaldaSchemaRegistryListener                     = String{"kalda.schema.registry.listener"}
+	KaldaTopicRulesNamePattern                      = String{"kalda.topic.rules.name.pattern"}
+	KaldaTopicRulesProtectedPattern                 = String{"kalda.topic.rules.protected.pattern"}
 	ListenerSecurityProtocolMap                     = String{"listener.security.protocol.map"}
 	MaxConnectionsPerIPOverrides                    = String{"max.connections.per.ip.overrides"}
 	MetadataLogDir                                  = String{"metadata.log.dir"}

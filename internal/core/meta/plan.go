@@ -30,6 +30,7 @@ type Rules struct {
 	TopicDeletionDisabled bool   // delete.topic.enable=false
 	Validate              ValidateConfig
 	Tokens                TokenRules
+	Topics                TopicRules
 	ListKeys              ListKey
 
 	ZooKeeper        bool // ZooKeeper holds the metadata, and brokers follow control requests.

@@ -153,6 +153,9 @@ func (p *Planner) alterConfig(o *planOutput, in *ResourceChange) (f Failure, tou
 	if topic := in.Resource.Name; f.OK() && in.Resource.Kind == ConfigTopic {
 		f = checkMirrorChange(topic, p.Image.Mirror(topic), mirrortag.Parse(values[mirrortag.Key]))
 	}
+	if f.OK() {
+		f = p.checkRulesForConfig(in.Resource, values)
+	}
 	if !f.OK() {
 		return f, false
 	}

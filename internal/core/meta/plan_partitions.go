@@ -75,6 +75,9 @@ func (p *Planner) addPartitions(o *planOutput, in *MorePartitions, pl *placer) F
 			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.",
 			int(in.Count)-current, len(in.Assignments))
 	}
+	if f := p.Rules.Topics.checkPartitions(int(in.Count)); !f.OK() {
+		return f
+	}
 	rf := len(t.Partitions[0].Replicas)
 	placement, f := in.Assignments, Failure{}
 	if in.Assigned {

@@ -75,6 +75,9 @@ func (c *changeBuilder) reassign(in *Reassignment) Failure {
 		return failf(kerr.InvalidReplicationFactor, "The replication factor is changed from %d to %d",
 			size, len(in.Replicas))
 	}
+	if f := c.p.Rules.Topics.checkReassignment(c.old, len(in.Replicas)); !f.OK() {
+		return f
+	}
 	// A reassignment in progress is replaced. All its replicas, old and new, count as the current ones.
 	c.removing = without(c.old.Replicas, in.Replicas...)
 	c.adding = without(in.Replicas, c.old.Replicas...)

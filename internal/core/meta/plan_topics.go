@@ -108,6 +108,9 @@ func (p *Planner) createTopic(o *planOutput, t *NewTopic, pl *placer, r *TopicRe
 		}
 	}
 	placement, f := p.placeTopic(t, pl)
+	if f.OK() {
+		f = p.checkRulesForNewTopic(t.Name, placement, values)
+	}
 	if !f.OK() {
 		r.Failure = f
 		return
@@ -330,6 +333,8 @@ func (p *Planner) DeleteTopics(refs []TopicRef) (recs [][]byte, results []TopicR
 		case requestedBy[t.ID] == 3:
 			r.Name, r.ID = t.Name, t.ID
 			r.Failure = failf(kerr.InvalidRequest, "The provided topic name maps to an ID that was already supplied.")
+		case p.Rules.Topics.Protects(t.Name): // The message has no name, which a client with the id may not know.
+			r.Failure = violation("protected.pattern", "This topic cannot be deleted")
 		default:
 			r.Failure = p.checkNotNeeded(t)
 		}

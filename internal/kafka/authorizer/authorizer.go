@@ -1,4 +1,5 @@
-// Package authorizer applies a node's ACLs to its requests and logs the denials.
+// Package authorizer applies a node's ACLs to its requests and logs the decisions: denials at INFO, and
+// allowed operations at DEBUG.
 //
 // Each API declares its wire.Access where it is registered. This package provides three kinds:
 //
@@ -10,6 +11,7 @@
 package authorizer
 
 import (
+	"context"
 	"log/slog"
 	"net"
 	"sync/atomic"
@@ -29,12 +31,15 @@ type Authorizer struct {
 	index      atomic.Pointer[acl.Index]
 	generation atomic.Uint64 // counts the changes of index
 	log        *slog.Logger
+	denialLog  *slog.Logger // rate-limited
 }
 
 // New returns an authorizer that admits only super users until the first Update.
 func New(policy acl.Policy, log *slog.Logger) *Authorizer {
-	return &Authorizer{policy: policy, log: obs.RateLimited(log)}
+	return &Authorizer{policy: policy, log: log, denialLog: obs.RateLimited(log)}
 }
+
+func (a *Authorizer) logsAllowed() bool { return a.log.Enabled(context.Background(), slog.LevelDebug) }
 
 // Update replaces the ACLs. The index of the first call must hold all ACLs that the cluster has committed.
 func (a *Authorizer) Update(index *acl.Index) {

@@ -37,7 +37,7 @@ func (a *Authorizer) CheckTopic(r *wire.Request, name string) kerr.Code {
 	}
 	needs, _ := r.Access().(Needs)
 	bit := uint16(1) << needs.Topic
-	if g.topics[name]&bit != 0 {
+	if g.topics[name]&bit != 0 && !a.logsAllowed() {
 		return kerr.None
 	}
 	code := a.SessionFor(r).AuthorizeForAPI(acl.Topic, name)

@@ -102,7 +102,7 @@ func (s Session) AuthorizeClusterForAPI() kerr.Code {
 	return s.AuthorizeForAPI(acl.Cluster, acl.ClusterName)
 }
 
-// AllowsForAPI reports whether AuthorizeForAPI would pass, and logs nothing.
+// AllowsForAPI reports whether AuthorizeForAPI would pass, and logs no denial.
 func (s Session) AllowsForAPI(resource acl.ResourceType, name string) bool {
 	return s.Quiet().AuthorizeForAPI(resource, name) == kerr.None
 }
@@ -130,6 +130,7 @@ func (s Session) AllowsAnyForAPI(resource acl.ResourceType) bool {
 
 // Operations returns an authorized-operations field (KIP-430): bit n is set if operation n is allowed.
 func (s Session) Operations(resource acl.ResourceType, name string) (bits int32) {
+	s.api = noAPI // The request does none of these operations, so they are not logged as allowed.
 	for _, op := range resource.Operations() {
 		if s.Allows(op, resource, name) {
 			bits |= 1 << op
@@ -162,18 +163,28 @@ func (s Session) decide(op acl.Operation, resource acl.ResourceType, name string
 	if decision.Allowed() && changesMirrorState(&q) {
 		return s.decide(acl.ClusterAction, acl.Cluster, acl.ClusterName)
 	}
-	if decision.Allowed() || s.quiet {
-		return decision.Allowed()
+	// Without a request, a quiet check is the node's own question and not an operation of the client.
+	isOperation := !s.quiet || s.api != noAPI
+	switch {
+	case decision.Allowed() && isOperation && a.logsAllowed():
+		a.log.Debug("access allowed", s.logFields(&q, decision)...)
+	case !decision.Allowed() && !s.quiet:
+		a.Denials.Inc()
+		a.denialLog.Info("access denied", s.logFields(&q, decision)...)
 	}
+	return decision.Allowed()
+}
+
+func (s Session) logFields(q *acl.Request, decision acl.Decision) []any {
 	request := "HTTP"
 	if s.api != noAPI {
 		request = kmsg.NameForKey(s.api)
 	}
-	a.Denials.Inc()
-	a.log.Info("access denied", "principal", s.principal.String(), "host", acl.HostText(s.host),
-		"operation", op.String(), "resource", resource.String()+":"+name[:min(len(name), maxLoggedName)],
-		"request", request, "reason", decision.String())
-	return false
+	resource := q.Resource.String() + ":" + q.Name[:min(len(q.Name), maxLoggedName)]
+	return []any{
+		"principal", s.principal.String(), "host", acl.HostText(s.host), "operation", q.Operation.String(),
+		"resource", resource, "request", request, "reason", decision.String(),
+	}
 }
 
 // changesMirrorState reports whether a request also needs ClusterAction. Otherwise a right on all topics

@@ -20,6 +20,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/audit"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/obs"
 )
@@ -35,6 +36,7 @@ type Config struct {
 	Image  func() *meta.Image
 	FS     vfs.FS
 	Log    *slog.Logger
+	Audit  *audit.Trail // may be nil
 
 	// Create carries out a CreateTopics request on behalf of the sender that its argument from identifies.
 	// ToController sends a request to the active controller on the broker's own behalf. Both call reply once, on
@@ -139,6 +141,7 @@ func (c *Creator) Create(
 		}
 	}
 	c.cfg.Create(req, from, func(resp kmsg.Response) {
+		c.cfg.Audit.RecordAutoCreation(from, req, resp)
 		c.logRefusals(resp)
 		mu.Lock()
 		response = resp
@@ -180,15 +183,19 @@ func (c *Creator) topicDefault(key setting.Int) int {
 	return cmp.Or(c.cfg.Node.Int(key), 1)
 }
 
-// logRefusals logs the topics that could not be created because of their replication factor. The warning
-// tells the operator why clients keep being told that a topic or a coordinator is not available.
+// logRefusals logs the topics that could not be created because of their replication factor or a rule. The
+// warning tells the operator why clients keep being told that a topic or a coordinator is not available.
 func (c *Creator) logRefusals(resp kmsg.Response) {
 	r, ok := resp.(*kmsg.CreateTopicsResponse)
 	if !ok {
 		return
 	}
 	for _, t := range r.Topics {
-		if code := kerr.Code(t.ErrorCode); code == kerr.InvalidReplicationFactor && t.ErrorMessage != nil {
+		switch code := kerr.Code(t.ErrorCode); {
+		case t.ErrorMessage == nil:
+		case code == kerr.PolicyViolation:
+			c.log.Warn("a rule forbids the automatic creation of a topic", "topic", t.Topic, "error", *t.ErrorMessage)
+		case code == kerr.InvalidReplicationFactor:
 			c.log.Warn("cannot create a topic automatically; start more brokers or lower its replication factor",
 				"topic", t.Topic, "error", *t.ErrorMessage)
 		}

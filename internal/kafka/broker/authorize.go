@@ -112,6 +112,7 @@ func (authenticatedOnly) Admit(r *wire.Request) bool {
 	switch caller, key := r.Conn.Principal, kmsg.Key(r.Key); {
 	case meta.MayUseTokenAPIs(caller):
 		return true
+	case !r.Decode(key.Request()): // The audit trail sees only decoded requests.
 	case key == kmsg.RenewDelegationToken:
 		r.Reply(&kmsg.RenewDelegationTokenResponse{ErrorCode: code, ExpiryTimestamp: -1})
 	case key == kmsg.ExpireDelegationToken:

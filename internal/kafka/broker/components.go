@@ -190,7 +190,7 @@ func (b *Broker) newTopicCreator() *autocreate.Creator {
 	}
 	return autocreate.New(autocreate.Config{
 		NodeID: c.NodeID, Node: c.Node, Image: b.Image, FS: c.FS, Log: c.Log,
-		Create: create, ToController: b.toController, TieredStorage: c.RemoteStore != nil,
+		Create: create, Audit: c.Audit, ToController: b.toController, TieredStorage: c.RemoteStore != nil,
 	})
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/filecache"
 	"github.com/kalda/kalda/internal/disk/reserve"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/kafka/audit"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/coordinator"
 	"github.com/kalda/kalda/internal/kafka/objectstore"
@@ -27,6 +28,7 @@ import (
 // Config configures a Broker. The settings that need no decision by the node are read from Node.
 type Config struct {
 	Authorizer *authorizer.Authorizer // nil: everything is allowed
+	Audit      *audit.Trail           // logs the topics that are created for clients; may be nil
 	Tokens     meta.TokenRules        // for delegation tokens
 
 	NodeID    meta.NodeID

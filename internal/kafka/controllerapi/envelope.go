@@ -14,12 +14,22 @@ import (
 	"github.com/kalda/kalda/internal/peer"
 )
 
+// auditedTag is an empty tagged field of an Envelope. It says that the broker writes the request's lines of
+// the audit trail. For other brokers, such as Apache's, the controller writes them.
+const auditedTag = 0x4b70
+
+func isAudited(env *kmsg.EnvelopeRequest) (audited bool) {
+	env.UnknownTags.Each(func(tag uint32, _ []byte) { audited = audited || tag == auditedTag })
+	return audited
+}
+
 // Wrap puts a client's request, at the version it has, into an Envelope.
 func Wrap(req kmsg.Request, from controller.Origin) *kmsg.EnvelopeRequest {
 	env := kmsg.NewPtrEnvelopeRequest()
 	format := kmsg.NewRequestFormatter(kmsg.FormatterClientID(from.ClientID))
 	env.RequestData = format.AppendRequest(nil, req, 0)[4:]
 	env.RequestPrincipal = from.Principal.Encode()
+	env.UnknownTags.Set(auditedTag, nil)
 	switch {
 	case from.Host.To4() != nil:
 		env.ClientHostAddress = from.Host.To4()
@@ -61,8 +71,13 @@ func (s *Server) serveEnvelope(r *wire.Request, env *kmsg.EnvelopeRequest) {
 		return
 	}
 	in.from.Listener = r.Conn.Listener
+	record := func(kmsg.Response) {}
+	if !isAudited(env) {
+		record = s.Audit.Begin(in.from, in.req)
+	}
 	s.Handle(in.req, in.from, func(resp kmsg.Response) {
 		resp.SetVersion(in.req.GetVersion())
+		record(resp)
 		trace := r.Trace() // Its address is that of the forwarding broker, whose log has the client's.
 		trace.Client.ID, trace.Client.Principal = in.from.ClientID, in.from.Principal
 		trace.Response(resp)

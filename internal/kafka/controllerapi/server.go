@@ -10,6 +10,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/audit"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/controller"
 	"github.com/kalda/kalda/internal/kafka/wire"
@@ -99,6 +100,7 @@ type Server struct {
 	ClusterID  string
 	NodeID     int32
 	Authorizer *authorizer.Authorizer // If it is nil, everything is allowed.
+	Audit      *audit.Trail           // It may be nil.
 	Quorum     *quorum.Quorum
 	Controller *controller.Controller
 

@@ -74,6 +74,7 @@ type Table struct {
 	isController bool
 	isFromNode   func(*Request) bool
 	oldClients   OldClients // nil: no version below API.Min is served
+	auditor      Auditor    // may be nil
 }
 
 // IdentifyNodes sets the function that recognizes requests from other nodes of the cluster. Those requests
@@ -82,6 +83,16 @@ type Table struct {
 // have arrived.
 func (t *Table) IdentifyNodes(isFromNode func(*Request) bool) *Table {
 	t.isFromNode = isFromNode
+	return t
+}
+
+// Auditor sees each request that Request.Decode has decoded, before the handler can change it. It returns
+// nil, or a function that Request.Reply calls with the response, even if the client has gone by then.
+type Auditor func(*Request, kmsg.Request) func(kmsg.Response)
+
+// WithAuditor sets the table's Auditor.
+func (t *Table) WithAuditor(a Auditor) *Table {
+	t.auditor = a
 	return t
 }
 

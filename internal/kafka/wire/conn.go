@@ -98,7 +98,9 @@ type Conn struct {
 
 	// Other packages keep their state for this connection here. This package does not read it.
 	AuthorizerCache any // the authorizer's cache of permissions
-	RefusedBatches  any // the batches that the Produce handler has refused
+	// AuditorState belongs to the Auditor.
+	AuditorState   any
+	RefusedBatches any // the batches that the Produce handler has refused
 	// RemoteMissAt is when the last Fetch last found a read of remote storage pending, or else zero.
 	RemoteMissAt time.Time
 	// SendsThrottledCopy is set while a reply has records for a throttled replica, which are often not cached.

@@ -38,6 +38,8 @@ type Request struct {
 	throttleTime     time.Duration  // set by Mute
 	resume           func(*Request) // set by Park
 	replyDuringFlush ReplyWriter    // holds an answer that began in the state requestFlushing
+
+	audit func(kmsg.Response) // see Auditor
 }
 
 // The states of a Request. It begins as pending. If its handler returns without an answer, it is flushing
@@ -64,6 +66,9 @@ func (r *Request) Decode(req kmsg.Request) bool {
 		r.Close("cannot decode the " + kmsg.NameForKey(r.Key) + " request: " + err.Error())
 		return false
 	}
+	if auditor := r.Conn.table.auditor; auditor != nil {
+		r.audit = auditor(r, req)
+	}
 	return true
 }
 
@@ -83,6 +88,9 @@ func Decoded[T any, R interface {
 // Reply answers with resp, at the request's version.
 func (r *Request) Reply(resp kmsg.Response) {
 	resp.SetVersion(r.Version)
+	if r.audit != nil {
+		r.audit(resp)
+	}
 	r.applyRequestQuota(resp)
 	trace := r.Trace()
 	trace.Response(resp)

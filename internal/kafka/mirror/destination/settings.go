@@ -128,6 +128,28 @@ func (w *Writer) alter(ctx context.Context, plans map[string]changes) map[string
 	return errs
 }
 
+// breaksTopicRule tells a refusal by the destination's rules from one because a mirror's state has changed.
+func breaksTopicRule(err error) bool {
+	return errors.Is(err, kerr.PolicyViolation) && strings.Contains(err.Error(), "(kalda.topic.rules.")
+}
+
+// alterWithinRules is alterWithinRetention, but a copy keeps its min.insync.replicas if a rule forbids that
+// of the source. Otherwise the refusal would also hold back the other settings, such as a longer retention.
+func (w *Writer) alterWithinRules(
+	ctx context.Context, jobs []*topicJob, plans map[string]changes,
+) map[string]error {
+	errs := w.alterWithinRetention(ctx, jobs, plans)
+	rest := map[string]changes{}
+	for topic, err := range errs {
+		if breaksTopicRule(err) {
+			rest[topic] = maps.Clone(plans[topic])
+			delete(rest[topic], keyMinISR)
+		}
+	}
+	maps.Copy(errs, w.alterWithinRetention(ctx, jobs, rest))
+	return errs
+}
+
 func alterRequest(topics []string, plans map[string]changes) *kmsg.IncrementalAlterConfigsRequest {
 	req := &kmsg.IncrementalAlterConfigsRequest{}
 	for _, topic := range topics {

@@ -143,7 +143,7 @@ func (w *Writer) ensureOnce(ctx context.Context, jobs []*topicJob) error {
 			j.Err = errBrokerBehind
 		}
 	}
-	errs := w.alterWithinRetention(ctx, jobs, plans)
+	errs := w.alterWithinRules(ctx, jobs, plans)
 	for _, j := range jobs {
 		j.Err = cmp.Or(j.Err, errs[j.Name])
 	}
@@ -233,7 +233,11 @@ func (w *Writer) grow(ctx context.Context, j *topicJob) error {
 		switch answer := resp.Topics[0]; kerr.Code(answer.ErrorCode) {
 		case kerr.None, kerr.InvalidPartitions: // An earlier attempt or another copier may have added them.
 			w.forgetLayout(j.Name)
-		case kerr.PolicyViolation: // The next attempt reads the state again.
+		case kerr.PolicyViolation:
+			if err := brokerError(answer.ErrorCode, answer.ErrorMessage); breaksTopicRule(err) {
+				return err
+			}
+			// The next attempt reads the state again.
 			return fmt.Errorf("adding partitions: %s", nullable.ValueOr(answer.ErrorMessage, ""))
 		default:
 			return brokerError(answer.ErrorCode, answer.ErrorMessage)

@@ -123,3 +123,19 @@ func TestMorePartitionsThanAControllerCreatesAtOnce(t *testing.T) {
 		f.prints(f.mirrors()[0].Partitions, "10001")
 	})
 }
+
+func TestCopiesFollowTheRulesForTopics(t *testing.T) {
+	ruled := clustertest.Config{Controllers: 1, Brokers: 3, Properties: []string{
+		"min.insync.replicas=2", "kalda.topic.rules.min.insync.replicas=2", "kalda.topic.rules.max.partitions=2",
+	}}
+	run(t, ruled, func(_ *testing.T, f *fixture) {
+		topic := topicWith("min.insync.replicas=1")
+		f.is(f.ensure(topic).Err, ErrRefused)
+		f.CreateTopic("t", 1, 3)
+		f.is(f.ensure(topic).Err, nil)
+		f.create("min.insync.replicas=1", "retention.ms=-1")
+		f.prints(f.settings(), "map[retention.ms:-1]")
+		topic.Partitions = 3
+		f.is(f.ensure(topic).Err, ErrRefused)
+	})
+}

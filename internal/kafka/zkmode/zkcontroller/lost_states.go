@@ -14,7 +14,8 @@ import (
 // restoreLostStates writes the state znodes of t that somebody has deleted, and adds them to t. Afterwards a
 // partition without a state is one that never had a leader.
 func (l *leader) restoreLostStates(ctx context.Context, t *topicZnode) error {
-	if slices.Contains(l.markers, t.name) && !l.cfg.Controller.TopicDeletionDisabled {
+	deletable := !l.cfg.Controller.TopicDeletionDisabled && !l.cfg.Controller.Topics.Protects(t.name)
+	if deletable && slices.Contains(l.markers, t.name) {
 		return nil // An earlier controller has begun to remove the topic's znodes.
 	}
 	var unknown []int32
