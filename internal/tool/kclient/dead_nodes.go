@@ -179,6 +179,10 @@ const (
 	TransactionCoordinator int8 = 1
 )
 
+// coordinatorCreationTime is how long to ask again for a coordinator. A new Apache cluster creates the
+// coordinators' topic when it is first asked, and has no coordinator until then.
+const coordinatorCreationTime = 4 * time.Second
+
 // AwaitCoordinators waits until the coordinators of the given groups or transactional ids answer. Call it
 // before a request to those coordinators, because franz-go caches a coordinator, and would not notice that a
 // dead coordinator has been replaced. Like AwaitBrokers, it returns no error other than a java.NodeError.
@@ -187,10 +191,20 @@ func AwaitCoordinators(ctx context.Context, client *kgo.Client, kind int8, keys 
 		return nil
 	}
 	req := &kmsg.FindCoordinatorRequest{CoordinatorType: kind, CoordinatorKeys: keys}
+	isUnavailable := func(c kmsg.FindCoordinatorResponseCoordinator) bool {
+		return coordinatorIsChanging(c.ErrorCode)
+	}
+	start := time.Now()
 	for {
 		resp, err := req.RequestWith(ctx, client)
 		if err != nil {
 			return nil //nolint:nilerr // The caller's own request will report this failure.
+		}
+		if slices.ContainsFunc(resp.Coordinators, isUnavailable) && time.Since(start) < coordinatorCreationTime {
+			if !sleepBeforeRetry(ctx) {
+				return nil
+			}
+			continue
 		}
 		var nodeErr error
 		for _, c := range resp.Coordinators {
