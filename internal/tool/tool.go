@@ -30,6 +30,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/profile"
 	"github.com/kalda/kalda/internal/tool/replicacheck"
 	"github.com/kalda/kalda/internal/tool/storagetool"
+	"github.com/kalda/kalda/internal/tool/users"
 )
 
 // Tool is one command.
@@ -217,6 +218,7 @@ func topicTools() []Tool {
 
 func accessTools() []Tool {
 	return []Tool{
+		{"users", "create, list, rotate and delete logins, with their ACLs and client files", users.Run},
 		{"kafka-acls", "list, add and remove ACLs", admin.ACLs},
 		{"kafka-delegation-tokens", "create, renew, expire and list delegation tokens", admin.DelegationTokens},
 		{"zookeeper-security-migration", "secure or unsecure the ACLs of a Kafka cluster's znodes", kafkazk.SecurityMigration},

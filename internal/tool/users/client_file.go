@@ -1,0 +1,188 @@
+package users
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/kalda/kalda/internal/format/textfile"
+	"github.com/kalda/kalda/internal/security/certs"
+	"github.com/kalda/kalda/internal/tool/kclient"
+	"github.com/kalda/kalda/internal/tool/opt"
+)
+
+const hostCheckKey = "ssl.endpoint.identification.algorithm"
+
+// clientFile is what a user needs to connect. Of the caller's settings it has only the address and the
+// trusted certificates, so it cannot pass on any of the caller's secrets.
+type clientFile struct {
+	servers        string
+	user, password string
+	mechanism      string
+	usesTLS        bool
+	skipsHostCheck bool
+	authorities    []byte // PEM; empty for the system's
+}
+
+// withClientFile writes the client file, calls change to make it valid, and waits until it works.
+// The file comes first, so that a full disk or a lost response cannot leave a password that nobody knows.
+func (c *command) withClientFile(ctx context.Context, mechanism string, change func() error) error {
+	file, err := c.newClientFile(mechanism)
+	if err != nil {
+		return err
+	}
+	text, err := c.render(file)
+	if err != nil {
+		return err
+	}
+	if c.options.Has("output") {
+		err = writeNewFile(c.options.ValueOr("output", ""), []byte(text), 0o600)
+	} else {
+		_, err = io.WriteString(c.Out, text)
+	}
+	if err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	if err := change(); err != nil {
+		return fmt.Errorf("%w\nDiscard the new client file, unless a login with it works", err)
+	}
+	c.awaitLogin(ctx, file)
+	return nil
+}
+
+func (c *command) ownProtocol() string {
+	return strings.ToUpper(strings.TrimSpace(c.props["security.protocol"]))
+}
+
+func (c *command) newClientFile(mechanism string) (*clientFile, error) {
+	own := func(key string) string { return strings.TrimSpace(c.props[key]) }
+	servers, err := kclient.ParseBootstrapServers(own("bootstrap.servers"))
+	if err != nil {
+		return nil, err
+	}
+	file := &clientFile{
+		servers: strings.Join(servers, ","), user: c.name, password: c.password, mechanism: mechanism,
+		usesTLS:        strings.HasSuffix(c.ownProtocol(), "SSL"),
+		skipsHostCheck: strings.TrimSpace(c.props.Get(hostCheckKey, "https")) == "",
+	}
+	store := certs.Store{
+		Type: cmp.Or(own("ssl.truststore.type"), "JKS"), Path: own("ssl.truststore.location"),
+		Password: own("ssl.truststore.password"), Certificates: own("ssl.truststore.certificates"),
+	}
+	store = store.OrDefaultTrustStore(c.systemProperties())
+	if !file.usesTLS || store.IsZero() {
+		return file, nil
+	}
+	trusted, err := store.Trusted()
+	if err != nil {
+		return nil, err
+	}
+	for _, certificate := range trusted {
+		block := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate.Raw})
+		file.authorities = append(file.authorities, block...)
+	}
+	return file, nil
+}
+
+// render returns the file's text in the format that the options ask for.
+func (c *command) render(file *clientFile) (string, error) {
+	var settings kclient.Props
+	switch format := c.options.ValueOr("format", "java"); strings.ToLower(format) {
+	case "java":
+		settings = file.javaSettings()
+		for key, value := range settings {
+			settings[key] = textfile.Escape(value)
+		}
+	case "librdkafka":
+		settings = file.librdkafkaSettings()
+		if len(file.authorities) > 0 {
+			path, err := storeAuthorities(filepath.Dir(c.options.ValueOr("output", "")), file.authorities)
+			if err != nil {
+				return "", err
+			}
+			settings["ssl.ca.location"] = path
+			fmt.Fprintf(c.Err, "The client also needs %s.\n", path)
+		}
+	default:
+		return "", opt.Errorf("--format must be java or librdkafka, not %q", format)
+	}
+	var text strings.Builder
+	text.WriteString("# This file holds a password. Keep it private.\n")
+	for _, key := range slices.Sorted(maps.Keys(settings)) {
+		fmt.Fprintf(&text, "%s=%s\n", key, settings[key])
+	}
+	return text.String(), nil
+}
+
+func (f *clientFile) commonSettings() kclient.Props {
+	protocol := "SASL_PLAINTEXT"
+	if f.usesTLS {
+		protocol = "SASL_SSL"
+	}
+	return kclient.Props{
+		"bootstrap.servers": f.servers, "security.protocol": protocol, "sasl.mechanism": f.mechanism,
+	}
+}
+
+func (f *clientFile) javaSettings() kclient.Props {
+	const module = "org.apache.kafka.common.security.scram.ScramLoginModule"
+	p := f.commonSettings()
+	p["sasl.jaas.config"] = fmt.Sprintf("%s required username=%q password=%q;", module, f.user, f.password)
+	if len(f.authorities) > 0 {
+		p["ssl.truststore.type"] = "PEM"
+		p["ssl.truststore.certificates"] = strings.Join(strings.Fields(string(f.authorities)), " ")
+	}
+	if f.usesTLS && f.skipsHostCheck {
+		p[hostCheckKey] = ""
+	}
+	return p
+}
+
+func (f *clientFile) librdkafkaSettings() kclient.Props {
+	p := f.commonSettings()
+	p["sasl.username"], p["sasl.password"] = f.user, f.password
+	switch {
+	case f.usesTLS && f.skipsHostCheck:
+		p[hostCheckKey] = "none"
+	case f.usesTLS:
+		p[hostCheckKey] = "https" // Before librdkafka 2.0, the default is none.
+	}
+	return p
+}
+
+// storeAuthorities writes certificates to a file, because librdkafka cannot read them from one line. The name
+// depends on the content, so the users of a cluster share the file, and other clusters get another.
+func storeAuthorities(dir string, authorities []byte) (path string, _ error) {
+	sum := sha256.Sum256(authorities)
+	path, err := filepath.Abs(filepath.Join(dir, fmt.Sprintf("ca-%x.crt", sum[:4])))
+	if err != nil {
+		return "", err
+	}
+	if present, err := os.ReadFile(path); err == nil && bytes.Equal(present, authorities) {
+		return path, nil
+	}
+	return path, writeNewFile(path, authorities, 0o644)
+}
+
+// writeNewFile never replaces a file, which may hold the only copy of a working password.
+func writeNewFile(path string, data []byte, mode os.FileMode) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(data)
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return errors.Join(err, os.Remove(path))
+	}
+	return nil
+}

@@ -1,0 +1,75 @@
+package tool
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/kalda/kalda/internal/security/certs/certtest"
+	"github.com/kalda/kalda/internal/transport/porttest"
+)
+
+func TestUsers_FromCreationToDeletion(t *testing.T) {
+	const login = "sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required " +
+		"username=root password=rootsecret user_root=rootsecret;"
+	ca, addr := certtest.NewCA(t), porttest.Addr(t)
+	startNode(t, addr, "listener.security.protocol.map=PLAINTEXT:SASL_SSL,CONTROLLER:PLAINTEXT",
+		"ssl.keystore.location="+ca.Issue("node", "127.0.0.1").Path, "connection.failed.authentication.delay.ms=0",
+		"sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512", "sasl.mechanism.inter.broker.protocol=PLAIN",
+		"listener.name.plaintext.plain."+login, "super.users=User:root;User:ANONYMOUS",
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+	t.Chdir(t.TempDir())
+	root := "security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\n" + login + "\nssl.truststore.location=" +
+		filepath.ToSlash(ca.TrustStore().Path)
+	if err := os.WriteFile("root", []byte(root), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		as, line string
+		code     int
+		want     string
+	}{
+		{"root", "produce orders-eu zero", 0, ""},
+		{"root", "produce orders-us zero", 0, ""},
+		{"root", "users create shop --produce orders-* --consume orders-eu --group g -o old", 0, "^Created[^\n]*\n$"},
+		{"old", "produce orders-us one", 0, "Wrote 1"},
+		{"old", "consume orders-eu -g g -n 1", 0, "zero"},
+		{"old", "consume orders-us --to-end", 1, "TOPIC_AUTHORIZATION"},
+		{"old", "consume orders-eu -g other --to-end", 1, "GROUP_AUTHORIZATION"},
+		{"old", "users list", 1, "you need Describe"},
+		{"root", "users list", 0, `shop +SCRAM-SHA-512 +read group g, read topic orders-eu, write topic orders-\*\n$`},
+		{"root", "users list shop --json", 0, `"name": ?"orders-",\s*"patternType": ?"PREFIXED"`},
+		{"root", "users create shop", 1, "^kalda users: the user shop exists"},
+		{"root", "users rotate shop -o old", 1, "nothing was changed"},
+		{"old", "produce orders-us two", 0, "Wrote 1"},
+		{"root", "users rotate shop --stdin -o new", 0, "^Replaced[^\n]*\n$"},
+		{"old", "produce orders-us three", 1, "SaslAuthentication"},
+		{"new", "produce orders-us three", 0, "Wrote 1"},
+		{"root", "acls --add --deny-principal User:shop --operation Read --topic pay", 0, ""},
+		{"root", "users create c --stdin --format librdkafka", 0, `(?s)password=a "b\\c;\n.*ssl.ca.location=.*\.crt\n`},
+		{"root", "users delete shop", 0, "Deleted"},
+		{"new", "produce orders-us four", 1, "SaslAuthentication"},
+		{"root", "users list shop", 0, `shop +- +deny read topic pay\n$`},
+		{"root", "users create shop --mechanism scram-sha-256 -o sha256", 0, "earlier ACLs"},
+		{"root", "configs --alter --user shop --add-config SCRAM-SHA-512=[password=x]", 0, ""},
+		{"root", "users create root", 0, "ssl.truststore.certificates=-----BEGIN"},
+		{"root", "users rotate shop", 0, "sasl.mechanism=SCRAM-SHA-512"},
+		{"sha256", "users list", 1, "SaslAuthentication"},
+		{"root", "users delete root", 1, "your own login"},
+		{"root", "users delete *", 1, "one user"},
+		{"root", "users delete nobody", 1, "does not exist"},
+		{"root", "users rotate nobody", 1, "no SCRAM login"},
+		{"root", "users delete shop --produce t", 1, "does not take --produce"},
+		{"root", "users create x --produce a,b", 1, "repeat the option"},
+		{"root", "users create x rootsecret", 1, "takes one name"},
+	} {
+		args := append(strings.Fields("kalda "+c.line), "--bootstrap-server", addr, "--command-config", c.as)
+		out, errs, code := runKalda(t, "a \"b\\c;\r\n", args...)
+		said := out + errs
+		if code != c.code || !regexp.MustCompile(c.want).MatchString(said) || strings.Contains(said, "rootsecret") {
+			t.Errorf("%s as %s: exit code %d, want %d and %q in:\n%s", c.line, c.as, code, c.code, c.want, said)
+		}
+	}
+}
