@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -28,11 +29,13 @@ you press Ctrl-C. Skips the records of aborted transactions, and does not create
 
   kalda consume greetings
   kalda consume scores --keys --max-messages 2
+  kalda consume orders --last 10
+  kalda consume orders --since 2h --until 1h --json
   kalda consume orders --schema-registry http://localhost:8081`
 
 // Consume is `kalda consume`.
 func Consume(env *cli.Env, args []string) int {
-	spec := &opt.Spec{About: consumeAbout, Flags: append([]opt.Flag{
+	spec := &opt.Spec{About: consumeAbout, Flags: slices.Concat([]opt.Flag{
 		{Name: "from-beginning", Help: "Start with the oldest record (the default)."},
 		{Name: "from-end", Help: "Print only records that are produced from now on."},
 		opt.Value("max-messages", "number", "Exit after this many records.").WithShort("n"),
@@ -40,8 +43,9 @@ func Consume(env *cli.Env, args []string) int {
 		opt.Value("group", "id", "Consume as a member of this group, starting at its committed offsets.").WithShort("g"),
 		{Name: "keys", Help: "Print the key and a tab before each value."},
 		{Name: "verbose", Short: "v", Help: "Also print the timestamp, partition, offset, headers and key."},
+		{Name: "json", Help: "Print each record as a line of JSON, which `kalda produce --json` reads."},
 		opt.Value(registryFlag, "url", "Print Avro, Protobuf and JSON Schema records as JSON, with the schemas of this registry."),
-	}, connectionFlags()...)}
+	}, selectionFlags(), connectionFlags())}
 	return runKaldaCommand(env, spec, args, kclient.Props{
 		"client.id": "kalda-consume", "default.api.timeout.ms": serverWaitMillis, "auto.offset.reset": "earliest",
 		"isolation.level":     "read_committed",
@@ -51,6 +55,10 @@ func Consume(env *cli.Env, args []string) int {
 
 func consume(in *invocation) (code int, err error) {
 	c, err := newConsumerFromOptions(in)
+	if err != nil {
+		return 1, err
+	}
+	selected, err := parseSelection(in.options, in.props["group.id"] != "", time.Now())
 	if err != nil {
 		return 1, err
 	}
@@ -64,12 +72,17 @@ func consume(in *invocation) (code int, err error) {
 		defer registry.Close()
 		c.formatter = &decodingFormatter{
 			formatter: c.formatter, ctx: ctx, decoder: serde.NewDecoder(registry),
-			keys: in.options.Count("keys", "verbose") > 0, warnings: in.Err,
+			keys: in.options.Has("keys", "verbose", "json"), warnings: in.Err,
 		}
 	}
 	joining, endJoining := context.WithCancel(ctx)
 	defer endJoining()
-	if c.reader, err = openTopicReader(in, endJoining); err != nil {
+	if selected.toEnd {
+		c.reader, err = openScanReader(in)
+	} else {
+		c.reader, err = openTopicReader(in, selected.since, endJoining)
+	}
+	if err != nil {
 		return 1, err
 	}
 	stop, stopNotify := notifyShutdown()
@@ -90,13 +103,17 @@ func consume(in *invocation) (code int, err error) {
 		case <-ctx.Done():
 		}
 	}()
-	return c.printTopic(ctx, joining, in.topic)
+	if selected.toEnd {
+		return c.printToEnd(ctx, in, selected)
+	}
+	return c.printTopic(ctx, joining, in.topic, selected)
 }
 
 // printTopic prints records until a limit is reached or ctx ends. For joining, see pollAfterJoin.
-func (c *consoleConsumer) printTopic(ctx, joining context.Context, topic string) (code int, _ error) {
+func (c *consoleConsumer) printTopic(ctx, joining context.Context, topic string, s selection) (int, error) {
 	for wasLate := false; ctx.Err() == nil && (c.maxMessages < 0 || c.processed < c.maxMessages); {
 		records, readErr := c.pollAfterJoin(ctx, joining)
+		records = s.filter(records)
 		outcomes, err := c.printRecords(records)
 		if writeErr := c.out.Flush(); writeErr != nil {
 			outcomes, err = nil, writeErr
@@ -163,7 +180,7 @@ func newConsumerFromOptions(in *invocation) (*consoleConsumer, error) {
 		return nil, opt.Errorf("expected one topic, but got the extra argument %q", in.args[0])
 	case o.Count("from-beginning", "from-end") > 1:
 		return nil, opt.Errorf("--from-beginning and --from-end cannot be used together")
-	case o.Has("from-beginning"):
+	case o.Has("from-beginning", "since", "until", "last", "to-end"):
 		in.props["auto.offset.reset"] = "earliest"
 	case o.Has("from-end"):
 		in.props["auto.offset.reset"] = "latest"
@@ -177,10 +194,14 @@ func newConsumerFromOptions(in *invocation) (*consoleConsumer, error) {
 	}
 	all := o.Has("verbose")
 	f.timestamp, f.partition, f.offset, f.headers, f.key = all, all, all, all, all || o.Has("keys")
-	return &consoleConsumer{
+	c := &consoleConsumer{
 		Env: in.Env, formatter: f, out: bufio.NewWriterSize(in.Out, 64<<10), maxMessages: limit,
 		pollTimeout: time.Duration(min(timeout, math.MaxInt32)) * time.Millisecond,
-	}, nil
+	}
+	if o.Has("json") {
+		c.formatter = recordJSONFormatter{}
+	}
+	return c, nil
 }
 
 // warnOfResetPolicy warns if the properties file keeps the command from starting at the beginning.
@@ -217,8 +238,11 @@ func overrideSideEffects(in *invocation) {
 // openTopicReader returns a reader once a broker has answered. A topic that does not exist yet is read from
 // its beginning even with --from-end, because all its records arrive from now on. endJoining is called when
 // the group has given the reader its assignment, or at once if there is no group or the topic does not exist.
-func openTopicReader(in *invocation, endJoining func()) (*kclient.Reader, error) {
+func openTopicReader(in *invocation, since int64, endJoining func()) (*kclient.Reader, error) {
 	sub := kclient.Subscription{Topic: in.topic, NoGroup: in.props["group.id"] == ""}
+	if since != noSince {
+		sub.Since = time.UnixMilli(since)
+	}
 	sub.OnRebalance = func(bool, map[string][]int32) { endJoining() }
 	if sub.NoGroup {
 		endJoining()

@@ -102,6 +102,11 @@ func (in *invocation) resolveTopicAndProps(defaults kclient.Props) (err error) {
 	return err
 }
 
+// property returns the value of a client property that is a single word, in lower case.
+func (in *invocation) property(name string) string {
+	return strings.ToLower(strings.TrimSpace(in.props[name]))
+}
+
 // explainTimeout takes the error from waiting for a bootstrap server. It replaces a timeout with an error
 // that tells the user what to do, and returns other errors unchanged.
 func (in *invocation) explainTimeout(err error) error {

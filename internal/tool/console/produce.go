@@ -26,6 +26,7 @@ topic if its settings allow it. The exit code is 0 only if all records were ackn
 
   kalda produce greetings hello
   printf 'ann:1\nbob:2\n' | kalda produce scores --key-separator :
+  kalda consume orders --to-end --json | kalda produce copy --json
   kalda produce orders '{"id": 1}' --schema-registry http://localhost:8081`
 
 // Produce is `kalda produce`.
@@ -34,6 +35,8 @@ func Produce(env *cli.Env, args []string) int {
 		opt.Value("key", "key", "Use this key for every record.").WithShort("k"),
 		opt.Value("key-separator", "text", "Split each line or VALUE into a key and a value at the first occurrence of this text."),
 		opt.Values("header", "name=value", "Add this header to every record; repeatable.").WithShort("H"),
+		{Name: "json", Help: "Read keys, values and headers as `kalda consume --json` prints them. " +
+			"The records get new partitions and timestamps."},
 	}, encodingFlags(), connectionFlags())}
 	defaults := kclient.Props{"client.id": "kalda-produce", "max.block.ms": serverWaitMillis}
 	return runKaldaCommand(env, spec, args, defaults, produce)
@@ -100,6 +103,9 @@ func (p *produceCommand) readOptions() error {
 	if o.Count("key", "key-separator") > 1 {
 		return opt.Errorf("--key and --key-separator cannot be used together")
 	}
+	if o.Has("json") && o.Has("key", "key-separator") {
+		return opt.Errorf("--json takes the keys from its input, so it cannot be used with --key or --key-separator")
+	}
 	if o.Has("key") {
 		p.key = []byte(o.ValueOr("key", ""))
 	}
@@ -119,6 +125,9 @@ func (p *produceCommand) readOptions() error {
 }
 
 func (p *produceCommand) sendAll() error {
+	if p.options.Has("json") && len(p.args) > 0 {
+		return p.sendJSON(strings.NewReader(strings.Join(p.args, "\n")))
+	}
 	for i, word := range p.args {
 		if err := p.send(i+1, []byte(word)); err != nil {
 			return err
@@ -130,10 +139,23 @@ func (p *produceCommand) sendAll() error {
 	if isTerminal(p.In) {
 		fmt.Fprintf(p.Err, "Each line becomes a record in %s. Press Ctrl-D to finish.\n", p.topic)
 	}
+	if p.options.Has("json") {
+		return p.sendJSON(p.In)
+	}
 	if p.encoder.readsJSON() {
 		return forEachJSONLine(p.In, p.send)
 	}
 	return forEachLine(p.In, p.send)
+}
+
+func (p *produceCommand) sendJSON(in io.Reader) error {
+	number := 0
+	return readJSONRecords(in, func(rec *kgo.Record) error {
+		number++
+		rec.Topic = p.topic
+		rec.Headers = append(p.encoder.withoutSchemaHeaders(rec.Headers), p.headers...)
+		return p.sendRecord(number, rec)
+	})
 }
 
 // forEachLine calls use with each line and its number, until it fails.
@@ -153,8 +175,7 @@ func forEachLine(in io.Reader, use func(number int, line []byte) error) error {
 	}
 }
 
-// send queues a record, unless an earlier record is known to have failed. number is the record's position in
-// the input, for error messages.
+// send makes a record of a line or an argument. number is its position in the input, for error messages.
 func (p *produceCommand) send(number int, text []byte) error {
 	if text == nil {
 		text = []byte{} // A null value would delete its key from a compacted topic.
@@ -167,6 +188,11 @@ func (p *produceCommand) send(number int, text []byte) error {
 			return fmt.Errorf("record %d has no key separator %q", number, p.keySeparator)
 		}
 	}
+	return p.sendRecord(number, rec)
+}
+
+// sendRecord queues a record, unless an earlier record is known to have failed.
+func (p *produceCommand) sendRecord(number int, rec *kgo.Record) error {
 	if err := p.encoder.encode(rec); err != nil {
 		return fmt.Errorf("record %d: %w", number, err)
 	}

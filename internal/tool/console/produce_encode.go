@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -43,8 +44,8 @@ func newRecordEncoder(in *invocation) (e recordEncoder, err error) {
 		}
 		return e, nil
 	}
-	if o.Has("key-subject") && o.Count("key", "key-separator") == 0 {
-		return e, opt.Errorf("--key-subject needs --key or --key-separator")
+	if o.Has("key-subject") && o.Count("key", "key-separator", "json") == 0 {
+		return e, opt.Errorf("--key-subject needs --key or --key-separator, or --json")
 	}
 	registry, err := in.openRegistry()
 	if err != nil {
@@ -75,17 +76,24 @@ func encoderFromOptions(o *opt.Options, r serde.Registry, prefix, defaultSubject
 }
 
 func (e recordEncoder) encode(r *kgo.Record) (err error) {
-	if e.key != nil {
+	if e.key != nil && r.Key != nil {
 		if r.Key, err = e.key.Encode(nil, r.Key); err != nil {
 			return fmt.Errorf("the key %w", err)
 		}
 	}
-	if e.value != nil {
+	if e.value != nil && r.Value != nil {
 		if r.Value, err = e.value.Encode(nil, r.Value); err != nil {
 			return fmt.Errorf("the value %w", err)
 		}
 	}
 	return nil
+}
+
+// withoutSchemaHeaders removes the headers that name the former schema of what encode will encode anew.
+func (e recordEncoder) withoutSchemaHeaders(headers []kgo.RecordHeader) []kgo.RecordHeader {
+	return slices.DeleteFunc(headers, func(h kgo.RecordHeader) bool {
+		return e.key != nil && h.Key == serde.KeyHeader || e.value != nil && h.Key == serde.ValueHeader
+	})
 }
 
 func (e recordEncoder) readsJSON() bool { return e.key != nil || e.value != nil }

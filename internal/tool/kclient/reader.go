@@ -27,6 +27,7 @@ type Subscription struct {
 	Pattern    *javaregex.Pattern
 	Partitions map[string]map[int32]kgo.Offset // consumed without a group
 	NoGroup    bool                            // all partitions of Topic are consumed without a group
+	Since      time.Time                       // with NoGroup, replaces auto.offset.reset unless zero
 	ShareGroup bool                            // group.id names a share group
 	// OnRebalance, if set, is called when partitions are assigned (assigned is true), revoked or lost. It is
 	// called on another goroutine, but never while the caller processes the records of a Poll.
@@ -82,6 +83,9 @@ func NewReader(env *cli.Env, p Props, sub Subscription) (*Reader, error) {
 	case sub.Partitions != nil:
 		opts = []kgo.Opt{kgo.ConsumePartitions(sub.Partitions)}
 	case sub.NoGroup:
+		if !sub.Since.IsZero() {
+			opts = []kgo.Opt{kgo.ConsumeStartOffset(kgo.NewOffset().AfterMilli(sub.Since.UnixMilli()))}
+		}
 	case sub.ShareGroup:
 		if sub.OnAcknowledged == nil {
 			sub.OnAcknowledged = r.reportRefusedAcks
