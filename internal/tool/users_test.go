@@ -14,11 +14,13 @@ import (
 func TestUsers_FromCreationToDeletion(t *testing.T) {
 	const login = "sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required " +
 		"username=root password=rootsecret user_root=rootsecret;"
+	const scram = "sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;"
 	ca, addr := certtest.NewCA(t), porttest.Addr(t)
 	startNode(t, addr, "listener.security.protocol.map=PLAINTEXT:SASL_SSL,CONTROLLER:PLAINTEXT",
 		"ssl.keystore.location="+ca.Issue("node", "127.0.0.1").Path, "connection.failed.authentication.delay.ms=0",
 		"sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512", "sasl.mechanism.inter.broker.protocol=PLAIN",
 		"listener.name.plaintext.plain."+login, "super.users=User:root;User:ANONYMOUS",
+		"listener.name.plaintext.scram-sha-256."+scram, "listener.name.plaintext.scram-sha-512."+scram,
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
 	t.Chdir(t.TempDir())
 	root := "security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\n" + login + "\nssl.truststore.location=" +

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -185,10 +186,11 @@ func (r *boundedRead) printAndFlush(records []*kgo.Record) error {
 // because a member may get only some of the partitions.
 func (r *boundedRead) printForGroup(ctx context.Context, in *invocation, spans []span) error {
 	group := in.props["group.id"]
-	committed, err := kadm.NewClient(r.scanner.client).FetchOffsets(kadm.RequireStable(ctx), group)
-	if err == nil {
-		err = committed.Error()
-	}
+	var committed kadm.OffsetResponses
+	err := r.scanner.retry(ctx, func(ctx context.Context) (err error) {
+		committed, err = kadm.NewClient(r.scanner.client).FetchOffsets(kadm.RequireStable(ctx), group)
+		return cmp.Or(err, committed.Error())
+	})
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return fmt.Errorf("cannot read the offsets of the group %s: %w", group, err)
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -85,7 +86,8 @@ func (s *topicScanner) retry(ctx context.Context, request func(context.Context) 
 
 func isRefusal(err error) bool {
 	code, fromBroker := errors.AsType[*kerr.Error](err)
-	return fromBroker && !code.Retriable
+	_, denied := errors.AsType[*kadm.AuthError](err)
+	return denied || fromBroker && !code.Retriable
 }
 
 // offsetsAt returns the first offset of each partition at or after a timestamp, or -1 if there is none.

@@ -8,7 +8,6 @@ package users
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -188,10 +187,10 @@ func (c *command) list(context.Context) error {
 		}
 		list.Users = []kafkaquery.User{user}
 	}
-	if c.options.Has("json") {
-		return json.NewEncoder(c.Out).Encode(list)
-	}
 	c.warnIfUnrestricted()
+	if c.options.Has("json") {
+		return c.PrintJSON(list.Users)
+	}
 	table := tabwriter.NewWriter(c.Out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "USER\tLOGIN\tACLS")
 	for _, u := range list.Users {
