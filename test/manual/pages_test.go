@@ -19,6 +19,7 @@ import (
 
 var shortPages = []string{
 	"tutorial", "init", "daily-tasks", "secure", "zookeeper", "zookeeper-by-hand", "containers", "mirror",
+	"daily",
 }
 
 func TestPages(t *testing.T) {
