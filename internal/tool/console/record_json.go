@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -235,7 +236,9 @@ func decodeBytes(object *textfile.JSON, name string) ([]byte, error) {
 }
 
 // wellFormedString matches the JSON strings in which surrogates are escaped only in pairs.
-var wellFormedString = regexp.MustCompile(`(?i)^([^\\]|\\[^u]|\\u([^d]|d[0-7]|d[89ab]..\\ud[c-f]))*$`)
+var wellFormedString = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?i)^([^\\]|\\[^u]|\\u([^d]|d[0-7]|d[89ab]..\\ud[c-f]))*$`)
+})
 
 // hasLoneSurrogate reports whether encoding/json would silently replace an escape by U+FFFD.
-func hasLoneSurrogate(quoted string) bool { return !wellFormedString.MatchString(quoted) }
+func hasLoneSurrogate(quoted string) bool { return !wellFormedString().MatchString(quoted) }

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,12 +18,16 @@ import (
 
 var (
 	// portableName matches the names that all clients encode alike in a SCRAM exchange.
-	portableName = regexp.MustCompile(`^[\w.@+-]+$`)
-	topicName    = regexp.MustCompile(`^([\w.-]{1,249}\*?|\*)$`)
+	portableName = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^[\w.@+-]+$`)
+	})
+	topicName = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^([\w.-]{1,249}\*?|\*)$`)
+	})
 )
 
 func (c *command) create(ctx context.Context) error {
-	if !portableName.MatchString(c.name) || c.name == "ANONYMOUS" {
+	if !portableName().MatchString(c.name) || c.name == "ANONYMOUS" {
 		return opt.Errorf("a user's name consists of ASCII letters, digits and . _ - @ +, and is not ANONYMOUS")
 	}
 	grants, err := planGrants(c.options)
@@ -51,7 +56,8 @@ func (c *command) create(ctx context.Context) error {
 	}
 	fmt.Fprintf(c.Err, "Created the user %s. ACLs: %s.\n", c.name, describeACLs(grants))
 	c.warnIfUnrestricted()
-	earlier := slices.DeleteFunc(user.ACLs, func(a kafkaquery.UserACL) bool { return slices.Contains(grants, a) })
+	isRequested := func(a kafkaquery.UserACL) bool { return slices.Contains(grants, a) }
+	earlier := slices.DeleteFunc(user.ACLs, isRequested)
 	if len(earlier) > 0 {
 		fmt.Fprintf(c.Err, "Warning: earlier ACLs for this name apply too: %s.\n", describeACLs(earlier))
 	}
@@ -77,7 +83,7 @@ func planGrants(o *opt.Options) (grants []kafkaquery.UserACL, _ error) {
 	for _, right := range rights {
 		for _, name := range o.AllValues(right.flag) {
 			prefix, isPrefix := strings.CutSuffix(name, "*")
-			isBadTopic := right.resource == kmsg.ACLResourceTypeTopic && !topicName.MatchString(name)
+			isBadTopic := right.resource == kmsg.ACLResourceTypeTopic && !topicName().MatchString(name)
 			if name == "" || isBadTopic || strings.ContainsAny(prefix, "*,") {
 				return nil, opt.Errorf("--%s %q is neither a name nor a prefix with a final *; repeat the option for several",
 					right.flag, name)

@@ -39,7 +39,9 @@ var (
 		"SCRAM-SHA-512": kadm.ScramSha512,
 	}
 	// portablePassword matches the passwords that all clients read from their files and hash alike.
-	portablePassword = regexp.MustCompile(`^[ -~]{1,256}$`)
+	portablePassword = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^[ -~]{1,256}$`)
+	})
 )
 
 func (c *command) defaultMechanism() string {
@@ -77,7 +79,7 @@ func (c *command) newPassword() (string, error) {
 	}
 	text, err := textfile.Decode(data)
 	password := strings.TrimRight(text, "\r\n")
-	if err != nil || !portablePassword.MatchString(password) || strings.TrimSpace(password) != password {
+	if err != nil || !portablePassword().MatchString(password) || strings.TrimSpace(password) != password {
 		return "", errors.New("the password must be one line of 1 to 256 ASCII characters, without a space at either end")
 	}
 	return password, nil
