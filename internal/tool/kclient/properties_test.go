@@ -26,7 +26,8 @@ func TestLoadProps_CommonMistakes(t *testing.T) {
 		{"group.id", "team #1", "team #1", "part of the value"},
 		{"group.id", "${env:GROUP}" + provider, "g", ""},
 		{"acks", "1\nacks=0", "0", "p:2: acks is set again"},
-		{"linger.ms", "5ms", "5ms", "p:1: linger.ms: Not a number"},
+		{"linger.ms", "5x", "5x", "p:1: linger.ms: Not a number"},
+		{"linger.ms", "5ms", "5ms", ""},
 	} {
 		if err := os.WriteFile("p", []byte("\ufeff"+c.configKey+"="+c.text), 0o600); err != nil {
 			t.Fatal(err)
