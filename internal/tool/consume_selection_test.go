@@ -2,12 +2,16 @@ package tool
 
 import (
 	"fmt"
+	"io"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kalda/kalda/internal/tool/cli"
 )
 
 // wantWords runs a command line, compares the words of its output, and returns its standard error.
@@ -106,6 +110,33 @@ func TestConsume_LastCountsWhatCompactionHasLeft(t *testing.T) {
 		}
 	}
 	wantWords(t, addr, "consume t --last 3", "2 3 4")
+}
+
+func TestConsume_ToEndFailsIfUnreadRecordsAreDeleted(t *testing.T) {
+	addr := startDefaultNode(t)
+	moreThanOneFetch := strings.Repeat(strings.Repeat("x", 900_000)+" ", 6)
+	wantWords(t, addr, "produce t "+moreThanOneFetch+"last", "")
+	admin, err := kadm.NewOptClient(kgo.SeedBrokers(addr))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer admin.Close()
+	var errs lockedText
+	printed, out := io.Pipe()
+	code := make(chan int, 1)
+	go func() {
+		defer out.Close()
+		env := &cli.Env{Out: out, Err: &errs, Getenv: noVariables}
+		code <- Dispatch(env, withLongTimeout("consume t --to-end -b "+addr))
+	}()
+	printed.Read(make([]byte, 1))
+	if _, err := admin.DeleteRecords(t.Context(), kadm.Offsets{"t": {0: {At: 6}}}); err != nil {
+		t.Error(err)
+	}
+	rest, _ := io.ReadAll(printed)
+	if got := <-code; got != 1 || !strings.HasSuffix(string(rest), "last\n") {
+		t.Errorf("exit code %d after %d bytes: %s", got, len(rest), &errs)
+	}
 }
 
 func TestProduceAndConsume_JSONKeepsBytesHeadersAndNulls(t *testing.T) {

@@ -57,7 +57,7 @@ func openScanReader(in *invocation) (*kclient.Reader, error) {
 func (c *consoleConsumer) printToEnd(ctx context.Context, in *invocation, s selection) (code int, err error) {
 	scanner := &topicScanner{
 		client: c.reader.Client, topic: in.topic, patience: defaultPatience,
-		decompressor: kgo.DefaultDecompressor(), warnings: c.Err,
+		decompressor: kgo.DefaultDecompressor(), env: c.Env,
 	}
 	if in.property("isolation.level") == "read_committed" {
 		scanner.isolation = readCommitted

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/kclient"
 )
 
@@ -42,7 +42,7 @@ type topicScanner struct {
 	isolation    int8
 	patience     time.Duration // for one request with its retries
 	decompressor kgo.Decompressor
-	warnings     io.Writer
+	env          *cli.Env
 
 	id      [16]byte
 	leaders map[int32]int32 // by partition
@@ -227,7 +227,8 @@ func (s *topicScanner) skipDeleted(ctx context.Context, rest span) (int64, error
 	if start <= rest.from {
 		return 0, kerr.OffsetOutOfRange
 	}
-	fmt.Fprintf(s.warnings, "Warning: offsets %d to %d of partition %d were deleted before they could be read.\n",
+	s.env.MarkRecordsLost()
+	fmt.Fprintf(s.env.Err, "Error: offsets %d to %d of partition %d were deleted before they could be read.\n",
 		rest.from, min(start, rest.end)-1, rest.partition)
 	return start, nil
 }
