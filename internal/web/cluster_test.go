@@ -229,7 +229,7 @@ func TestControllerShowsTheCluster(t *testing.T) {
 		"/topics?unhealthy=1":                 `No topics`,
 		"/topics/t":                           `\.\. Empty classic 0 1 1 .* min.insync.replicas 2`,
 		"/topics/wide?page=-1":                `1–50 of 51 Next`,
-		"/topics/wide?page=99999999999999999": `Size 50 in sync .* 51–51 of 51 Previous`,
+		"/topics/wide?page=99999999999999999": `Bytes out 50 in sync .* 51–51 of 51 Previous`,
 		"/group?name=..":                      ` t 0 1 2 1 `,
 		"/topics/t/records?time=1h":           `<b>one</b> .* two`,
 		"/topics/t/records?time=2200-01-01":   `No records from offset 2 on`,
@@ -263,7 +263,7 @@ func TestSilentBroker(t *testing.T) {
 	c.PowerOff(clustertest.KeepUnsynced, c.Node(2))
 	v := visit(t, c.Node(1))
 	v.expect("/", `broker-unresponsive Broker 2 .* does not answer.* 1 up .* 2 unreachable `)
-	v.expect("/topics", `broker 2: not responding .* far in sync 1 1 1 of 1 – – .* near in sync 1 1 1 of 1 1 \d+ B`)
+	v.expect("/topics", `broker 2: not responding .* far in sync 1 1 1 of 1 – – – – – .* near in sync 1 1 1 of 1 1 \d+ B`)
 	v.expect("/topics/both/search", `broker 2: not responding.* 1 record found.* Some partitions were not read`)
 	v.expect("/topics/both/download", `"found".* {"incomplete":"broker 2: not responding`)
 	v.expect("/topics/far/download", `^503 .* not responding`)

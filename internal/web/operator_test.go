@@ -26,7 +26,7 @@ func TestSorting(t *testing.T) {
 		"/topics?sort=partitions":    ` b in sync .* c in sync .* a in sync`,
 		"/topics?sort=-records":      ` b in sync 1 1 1 of 1 3 .* c in sync .* a in sync`,
 		"/topics?sort=unknown":       ` a in sync .* b in sync .* c in sync`,
-		"/topics/a?sort=-end":        `Size 51 in sync`, // from the second page
+		"/topics/a?sort=-end":        `Bytes out 51 in sync`, // from the second page
 		"/topics/b?sort=-group":      ` z Empty .* y Empty .* x Empty`,
 		"/groups":                    ` z Empty .* x Empty .* y Empty`,
 		"/groups?sort=lag":           ` y Empty .* x Empty classic 0 1 1 \d.* z Empty`,

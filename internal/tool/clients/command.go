@@ -4,7 +4,6 @@ package clients
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -138,7 +137,7 @@ func show(env *cli.Env, answer kafkaquery.Traffic, top int, asJSON bool) int {
 	var err error
 	switch {
 	case asJSON:
-		err = json.NewEncoder(env.Out).Encode(result{answer.Top(top), missing})
+		err = env.PrintJSON(result{answer.Top(top), missing})
 	case len(missing) < len(answer.Outcomes):
 		err = printTables(env.Out, &answer.Report, top)
 	}

@@ -35,6 +35,8 @@ func templateFuncs() template.FuncMap {
 		"zxid":     func(z jute.Zxid) string { return fmt.Sprintf("%#x", uint64(z)) },
 		"instant":  func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339Nano) },
 		"language": schemaquery.Language,
+		"rate":     countScale.perSecond,
+		"byteRate": byteScale.perSecond,
 		"message":  message,
 		"plural":   plural,
 		"sentence": sentence,

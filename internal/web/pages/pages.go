@@ -101,6 +101,10 @@ func New(cfg Config) http.Handler {
 		mux.Handle("GET /brokers/{broker}", c.page("Brokers", "broker", brokerPage))
 		mux.Handle("GET /moves", c.page("Moves", "moves", movesPage))
 		mux.Handle("GET /acls", c.page("ACLs", "acls", aclsPage))
+		mux.Handle("GET /clients", c.page("Clients", "clients", clientsPage))
+		mux.Handle("GET /users", c.page("Users", "users", usersPage))
+		mux.Handle("GET /quotas", c.page("Quotas", "quotas", quotasPage))
+		mux.Handle("GET /transactions", c.page("Transactions", "transactions", transactionsPage))
 		mux.Handle("GET /groups", c.page("Groups", "groups", groupsPage))
 		mux.Handle("GET /group", c.page("Groups", "group", groupPage)) // A name such as ".." fits no path.
 		mux.Handle("GET /schemas", c.page("Schemas", "subjects", subjectsPage))
@@ -339,7 +343,7 @@ func (r *request) Root() string {
 // Self is this page's path, relative to Root.
 func (r *request) Self() string { return "." + r.http.URL.EscapedPath() }
 
-// SeesCluster reports whether the user may open the pages about brokers, moves and ACLs.
+// SeesCluster reports whether the user may open the pages about clients, brokers, moves, users and ACLs.
 func (r *request) SeesCluster() bool { return r.User.MayOnCluster(acl.Describe) }
 
 // HasZooKeeper reports whether there are ZooKeeper pages.

@@ -10,12 +10,15 @@ import (
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/obs/traffic"
 	"github.com/kalda/kalda/internal/web/kafkaquery"
 )
 
 type topicList struct {
 	Topics []topicRow
 	Pager  pager
+
+	BrokersWithoutRates []meta.NodeID
 }
 
 type topicRow struct {
@@ -24,6 +27,7 @@ type topicRow struct {
 	Factor, InSync, Replicas int
 	State                    partitionState // the worst
 	Records, Size            int64
+	Rates                    traffic.Rates
 	Mirror                   *mirrorView // nil for an ordinary topic
 }
 
@@ -48,6 +52,9 @@ var topicColumns = columns[topicRow]{
 	"replication": by(func(t topicRow) int { return t.Factor }),
 	"records":     by(func(t topicRow) int64 { return t.Records }),
 	"size":        by(func(t topicRow) int64 { return t.Size }),
+	"records-in":  by(func(t topicRow) float64 { return t.Rates.RecordsIn }),
+	"in":          by(func(t topicRow) float64 { return t.Rates.BytesIn }),
+	"out":         by(func(t topicRow) float64 { return t.Rates.BytesOut }),
 }
 
 func topicsPage(ctx context.Context, r *request) (any, error) {
@@ -58,10 +65,12 @@ func topicsPage(ctx context.Context, r *request) (any, error) {
 		}
 	}
 	mirrors := loadMirrors(ctx, r, topics...)
+	rates := loadRates(ctx, r, "")
 	var rows, internal []topicRow
 	for _, t := range topics {
 		row := newTopicRow(t, partitionStatesOf(t, r.Kafka.MinISR))
 		row.Mirror = mirrors[t.Name]
+		row.Rates = rates.ofTopic(t)
 		switch {
 		case r.Query.Has("unhealthy") && !row.isUnhealthy():
 		case row.Internal:
@@ -78,7 +87,7 @@ func topicsPage(ctx context.Context, r *request) (any, error) {
 		loadTotals(ctx, r, rows)
 	}
 	topicColumns.sort(r, rows)
-	var list topicList
+	list := topicList{BrokersWithoutRates: rates.unsupported}
 	list.Topics, list.Pager = paginate(r, "page", rows)
 	if !needsAll {
 		loadTotals(ctx, r, list.Topics)
@@ -159,6 +168,8 @@ type topicDetail struct {
 	Groups     *groupList
 	Tiered     bool
 	RemoteSize int64 // of all partitions; it may be unknown
+
+	BrokersWithoutRates []meta.NodeID
 }
 
 type partitionRow struct {
@@ -166,17 +177,21 @@ type partitionRow struct {
 	Index int
 	State partitionState
 	Log   logExtent
+	Rates traffic.Rates
 	// These two may be unknown.
 	LocalStart, RemoteSize int64
 }
 
 var partitionColumns = columns[partitionRow]{
-	"partition": by(func(p partitionRow) int { return p.Index }),
-	"state":     by(func(p partitionRow) partitionState { return -p.State }),
-	"leader":    by(func(p partitionRow) meta.NodeID { return p.Leader }),
-	"start":     by(func(p partitionRow) int64 { return p.Log.Start }),
-	"end":       by(func(p partitionRow) int64 { return p.Log.End }),
-	"size":      by(func(p partitionRow) int64 { return p.Log.Size }),
+	"partition":  by(func(p partitionRow) int { return p.Index }),
+	"state":      by(func(p partitionRow) partitionState { return -p.State }),
+	"leader":     by(func(p partitionRow) meta.NodeID { return p.Leader }),
+	"start":      by(func(p partitionRow) int64 { return p.Log.Start }),
+	"end":        by(func(p partitionRow) int64 { return p.Log.End }),
+	"size":       by(func(p partitionRow) int64 { return p.Log.Size }),
+	"records-in": by(func(p partitionRow) float64 { return p.Rates.RecordsIn }),
+	"in":         by(func(p partitionRow) float64 { return p.Rates.BytesIn }),
+	"out":        by(func(p partitionRow) float64 { return p.Rates.BytesOut }),
 }
 
 // topic returns the topic that the path names. It checks the ACLs first, which hides whether it exists.
@@ -207,9 +222,14 @@ func topicPage(ctx context.Context, r *request) (any, error) {
 	d.Topic.addTotals(logs)
 	d.Topic.Mirror = loadMirrors(ctx, r, t)[t.Name]
 	d.Settings = topicSettings(ctx, r, t)
+	rates := loadRates(ctx, r, t.Name)
+	d.Topic.Rates, d.BrokersWithoutRates = rates.ofTopic(t), rates.unsupported
 	rows := make([]partitionRow, len(partitions))
 	for i, p := range partitions {
-		rows[i] = partitionRow{t.Partitions[i], i, states[i], logs[p], kafkaquery.Unknown, kafkaquery.Unknown}
+		rows[i] = partitionRow{
+			Partition: t.Partitions[i], Index: i, State: states[i], Log: logs[p], Rates: rates.ofPartition(t, i),
+			LocalStart: kafkaquery.Unknown, RemoteSize: kafkaquery.Unknown,
+		}
 	}
 	d.Tiered = config.IsTiered(r.cluster.Image().Config(meta.ConfigTopic, t.Name))
 	if d.Tiered {
