@@ -24,6 +24,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/coordinator"
 	"github.com/kalda/kalda/internal/kafka/wire"
 	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/obs/traffic"
 )
 
 // logBuffer collects log output. It is safe for concurrent use.
@@ -102,7 +103,7 @@ func (f *fixture) run(change ...func(*Config)) {
 	f.Broker = b
 	listener := wire.Listener{Name: "PLAINTEXT", Host: "127.0.0.1"}
 	f.srv, err = wire.Listen(wire.Config{
-		Listeners: []wire.Listener{listener}, Log: cfg.Log, Quotas: b.Quotas(),
+		Listeners: []wire.Listener{listener}, Log: cfg.Log, Quotas: b.Quotas(), Clients: new(traffic.Ledger),
 	})
 	if err != nil {
 		f.t.Fatal(err)

@@ -12,6 +12,8 @@ type accounting struct {
 	meter    *traffic.Meter // set once, before the first request is served; nil on a controller listener
 	clientID string         // under which meter counts
 	isNode   bool           // another node uses the connection, so meter is excluded from reports
+	// pending holds the requests that meter lacks. Those from one read take its lock only once.
+	pending traffic.Counts
 }
 
 // countRequest charges a request to its client.
@@ -27,14 +29,27 @@ func (c *Conn) countRequest(r *Request) {
 	case a.meter == nil:
 		a.meter = c.srv.cfg.Clients.Open(c.identity())
 	case a.clientID != r.ClientID:
+		a.flush()
 		c.updateIdentity()
 	}
 	a.clientID = r.ClientID
-	a.meter.Count(traffic.Counts{Requests: 1, BytesIn: int64(r.Size) + 4})
+	a.pending.Requests++
+	a.pending.BytesIn += int64(r.Size) + 4
 }
 
-// countReplyBytes charges replies to their client. Any goroutine may call it.
-func (c *Conn) countReplyBytes(n int) { c.accounting.meter.Count(traffic.Counts{BytesOut: int64(n)}) }
+// flush passes the pending requests to the meter.
+func (a *accounting) flush() {
+	if a.pending.Requests > 0 {
+		a.meter.Count(a.pending)
+		a.pending = traffic.Counts{}
+	}
+}
+
+// countReplyBytes counts written replies, for the server and their client. Any goroutine may call it.
+func (c *Conn) countReplyBytes(n int) {
+	c.srv.cfg.Metrics.ReplyBytes.Add(int64(n))
+	c.accounting.meter.Count(traffic.Counts{BytesOut: int64(n)})
+}
 
 // SetSoftware records what the client says that it runs. Only an API's Serve function may call it.
 func (c *Conn) SetSoftware(name, version string) {

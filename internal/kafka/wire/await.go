@@ -218,7 +218,7 @@ func (c *Conn) trySendFromCaller() bool {
 		return false
 	}
 	n := c.tryWrite(o.B[:o.borrowedAt], o.borrowed, o.B[o.borrowedAt:])
-	c.srv.cfg.Metrics.ReplyBytes.Add(int64(n))
+	c.countReplyBytes(n)
 	if n < size {
 		o.copyBorrowed()
 		o.B = append(o.B[:0], o.B[n:]...)

@@ -185,6 +185,7 @@ func (c *Conn) serve() {
 			return
 		}
 		ok := c.serveBufferedFrames()
+		c.accounting.flush()
 		if err := c.flushReplies(); err != nil {
 			c.logDisconnect(err)
 			return

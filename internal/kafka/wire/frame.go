@@ -144,6 +144,7 @@ func (c *Conn) serveFrame(frame []byte) bool {
 	r.Body = nil
 	if r.state.Load() != requestAnswered {
 		c.releaseRequestMemory(false)
+		c.accounting.flush()
 		if !c.waitForAnswer(r) {
 			return false
 		}

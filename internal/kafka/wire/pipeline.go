@@ -206,7 +206,6 @@ func (c *Conn) encodeDueReplies(b []byte) []byte {
 		}
 		metrics.Requests[d.key].Answered(&d.timer, d.received, now.Sub(d.received))
 	}
-	metrics.ReplyBytes.Add(int64(len(b)))
 	c.countReplyBytes(len(b))
 	c.lastActivityMs.Store(c.srv.uptimeMs(now))
 	return b

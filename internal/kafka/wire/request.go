@@ -139,7 +139,6 @@ func (r *Request) End(o *ReplyWriter) {
 	c := r.Conn
 	c.observeReply(r.Key)
 	binary.BigEndian.PutUint32(o.B[o.start:], uint32(len(o.B)-o.start-4+o.externalBytes))
-	c.countReplyBytes(len(o.B) - o.start + o.externalBytes)
 	if isFetch(r.Key) || isListing(r.Key) {
 		c.learnReplySize(r, o.requiredMemory())
 	}

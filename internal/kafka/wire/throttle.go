@@ -82,6 +82,7 @@ func (c *Conn) waitWhileMuted() bool {
 	if c.flushReplies() != nil {
 		return false
 	}
+	c.accounting.flush()
 	c.trimReadBuffer()
 	c.throttled.Store(true)
 	defer c.throttled.Store(false)

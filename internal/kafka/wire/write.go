@@ -74,7 +74,7 @@ func (c *Conn) writeReplies(o *ReplyWriter) error {
 			return err
 		}
 	}
-	c.srv.cfg.Metrics.ReplyBytes.Add(int64(total))
+	c.countReplyBytes(total)
 	return nil
 }
 
