@@ -91,7 +91,13 @@ func (n *Node) describeCluster(callsBrokers bool) *health.Cluster {
 		c.ZooKeeperMode, c.Controller = true, zk.member.ControllerID()
 	}
 	for t := range img.Topics() {
-		c.Topics = append(c.Topics, health.Topic{Name: t.Name, MinISR: n.minISR(t.Name), Partitions: t.Partitions})
+		cfg, _ := n.cfg.Topic(img.Config(meta.ConfigTopic, t.Name), n.dynamic()) // Brokers log the error.
+		c.Topics = append(c.Topics, health.Topic{
+			Name: t.Name, MinISR: cfg.MinInsyncReplicas, Partitions: t.Partitions,
+			Retention: health.Retention{
+				Ms: cfg.RetentionMs, Bytes: cfg.RetentionBytes, OnlyCompacts: !cfg.CleanupDelete,
+			},
+		})
 	}
 	c.Mirrors = health.MirrorsIn(img, img.Topics())
 	brokers := slices.Collect(img.Brokers())

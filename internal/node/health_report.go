@@ -138,6 +138,7 @@ func (n *Node) report() *health.Report {
 	r.OpenFiles, r.MaxOpenFiles = n.vitals.openFiles.Count()
 	r.Connections = int64(n.wire.Connections())
 	r.MaxConnections = min(n.conns.max.Load(), int64(n.descriptors.forConnections()))
+	r.LongThrottle = n.wire.LongThrottle()
 	r.OldClients = oldClients{n}.report()
 	n.reportCertificates(r)
 	n.reportRestart(r)

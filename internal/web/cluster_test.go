@@ -248,7 +248,7 @@ func TestControllerShowsTheCluster(t *testing.T) {
 		behindProxy.expect("/topics/t/"+view, `^403 .* only at localhost`, "<b>one")
 	}
 	c.Node(3).Kill()
-	v.expect("/", `Unhealthy broker-down Broker 3 is down.* no leader .* no reads .* min.insync.replicas \(t-0\)`)
+	v.expect("/", `Unhealthy broker-down Cause Broker 3 is down.* no leader .* no reads .* min.insync.replicas \(t-0\)`)
 	v.expect("/topics?unhealthy=1", ` t below min ISR 1 2 1 of 2 2 .* wide offline 51 1 \d+ of 51 – –`)
 }
 
@@ -262,7 +262,7 @@ func TestSilentBroker(t *testing.T) {
 	c.Produce("both", 1, "found")
 	c.PowerOff(clustertest.KeepUnsynced, c.Node(2))
 	v := visit(t, c.Node(1))
-	v.expect("/", `broker-unresponsive Broker 2 .* does not answer.* 1 up .* 2 unreachable `)
+	v.expect("/", `broker-unresponsive Cause Broker 2 .* does not answer.* 1 up .* 2 unreachable `)
 	v.expect("/topics", `broker 2: not responding .* far in sync 1 1 1 of 1 – – – – – .* near in sync 1 1 1 of 1 1 \d+ B`)
 	v.expect("/topics/both/search", `broker 2: not responding.* 1 record found.* Some partitions were not read`)
 	v.expect("/topics/both/download", `"found".* {"incomplete":"broker 2: not responding`)

@@ -28,7 +28,7 @@ func TestHealth_DamageOnAnotherBroker(t *testing.T) {
 	check(t, vfs.WriteInPlace(c.Node(2).Disk, segment, bytes.Replace(content, []byte("second"), []byte("Xecond"), 1), false))
 	v := visit(t, c.Node(1))
 	v.expect("/topics/t/records?offset=1", `(?i)corrupt`)
-	v.expect("/", `Unhealthy records-damaged Broker 2 has damaged records .* t-0 \(offsets 1 to 1\)`)
+	v.expect("/", `Unhealthy records-damaged Cause Broker 2 has damaged records .* t-0 \(offsets 1 to 1\)`)
 	v.expect("/metrics", `kalda_health_finding{finding="records-damaged",node="2",severity="error"} 1`)
 }
 

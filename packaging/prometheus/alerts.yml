@@ -352,6 +352,7 @@ groups:
         expr: |
           max by (job, consumergroup, topic) (kafka_consumergroup_lag_seconds) > 300
           and on (job, consumergroup) kafka_consumergroup_members > 0
+          unless on (job, consumergroup, topic) kalda_consumergroup_topic_left == 1
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -368,6 +369,38 @@ groups:
         annotations:
           summary: "Group {{ $labels.consumergroup }} has lost all members, and records wait in {{ $labels.topic }}."
           runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#consumer-lag
+
+      - alert: KafkaConsumerStuck
+        expr: max by (job) (kalda_health_finding{finding="consumer-stuck"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A group of {{ $labels.job }} does not advance; the doctor names it."
+          runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#consumer-stuck
+
+      - alert: KafkaConsumerNearLoss
+        expr: max by (job) (kalda_health_finding{finding="consumer-near-loss"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Retention is about to delete records that a group of {{ $labels.job }} has not read."
+          runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#consumer-near-loss
+
+      - alert: KafkaConsumerLostRecords
+        expr: max by (job) (kalda_health_finding{finding="consumer-lost-records"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Records were deleted before a group of {{ $labels.job }} had read them."
+          runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#consumer-lost-records
+
+      - alert: KafkaClientThrottled
+        expr: max by (job) (kalda_health_finding{finding="client-throttled"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A quota of {{ $labels.job }} delays a client so long that it may time out."
+          runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#client-throttled
 
       - alert: KafkaLagUnknown
         expr: kalda_consumergroup_lag_complete == 0

@@ -773,3 +773,71 @@ tests:
           - {labels: '{alertname="KafkaLogDirectoryOffline",job="k",instance="n3"}', value: 1}
           - {labels: '{alertname="KafkaUnderMinISR",job="k",instance="n1"}', value: 1}
           - {labels: '{alertname="KafkaOfflinePartitions",job="old"}', value: 1}
+
+  - interval: 1m
+    input_series:
+      - series: kalda_health_finding{job="k",instance="n1",finding="consumer-stuck",severity="warning"}
+        values: 0x19 1x40
+    alert_rule_test:
+      - {alertname: KafkaConsumerStuck, eval_time: 29m, exp_alerts: []}
+      - alertname: KafkaConsumerStuck
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: k}
+            exp_annotations:
+              summary: "A group of k does not advance; the doctor names it."
+              runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#consumer-stuck
+
+  - interval: 1m
+    input_series:
+      - series: kalda_health_finding{job="k",instance="n1",finding="consumer-near-loss",severity="warning"}
+        values: 0x19 1x40
+    alert_rule_test:
+      - {alertname: KafkaConsumerNearLoss, eval_time: 24m, exp_alerts: []}
+      - alertname: KafkaConsumerNearLoss
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: k}
+            exp_annotations:
+              summary: "Retention is about to delete records that a group of k has not read."
+              runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#consumer-near-loss
+
+  - interval: 1m
+    input_series:
+      - series: kalda_health_finding{job="k",instance="n1",finding="consumer-lost-records",severity="warning"}
+        values: 0x19 1x40
+    alert_rule_test:
+      - {alertname: KafkaConsumerLostRecords, eval_time: 20m, exp_alerts: []}
+      - alertname: KafkaConsumerLostRecords
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: k}
+            exp_annotations:
+              summary: "Records were deleted before a group of k had read them."
+              runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#consumer-lost-records
+
+  - interval: 1m
+    input_series:
+      - series: kalda_health_finding{job="k",instance="n1",finding="client-throttled",severity="warning"}
+        values: 0x19 1x40
+    alert_rule_test:
+      - {alertname: KafkaClientThrottled, eval_time: 29m, exp_alerts: []}
+      - alertname: KafkaClientThrottled
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: k}
+            exp_annotations:
+              summary: "A quota of k delays a client so long that it may time out."
+              runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#client-throttled
+
+  # The group has left the topic.
+  - interval: 1m
+    input_series:
+      - series: kafka_consumergroup_lag_seconds{job="k",instance="n1",consumergroup="g",topic="t",partition="0"}
+        values: 400x60
+      - series: kafka_consumergroup_members{job="k",instance="n1",consumergroup="g"}
+        values: 1x60
+      - series: kalda_consumergroup_topic_left{job="k",instance="n1",consumergroup="g",topic="t"}
+        values: 1x60
+    alert_rule_test:
+      - {alertname: KafkaConsumerLagging, eval_time: 30m, exp_alerts: []}

@@ -27,6 +27,23 @@ type committedOffset struct {
 	// topicDeleted is set once the offset's topic is known to be deleted. It stays set if the log refuses the
 	// offset's tombstone and the deletion is rolled back, so that the tombstone is written again later.
 	topicDeleted bool
+
+	// These serve only the health checks. They are not stored, and cover the commits that the log still had
+	// when it was loaded.
+	changeTime int64 // in ms, of the first commit with this offset
+	commits    int64
+}
+
+// replaceOffset makes o the committed offset of a partition, and continues the history of the previous one.
+func (g *group) replaceOffset(tp TopicPartition, o *committedOffset) {
+	o.changeTime, o.commits = o.commitTime, 1
+	if old := g.offsets[tp]; old != nil {
+		o.commits += old.commits
+		if old.offset == o.offset {
+			o.changeTime = old.changeTime
+		}
+	}
+	g.offsets[tp] = o
 }
 
 // tombstoneRetryDelay is the time until the tombstones of a deleted topic's offsets are written again, after
@@ -174,7 +191,7 @@ func (c *Core) commitOffset(g *group, o *CommitOffset, retention time.Duration) 
 		stored.expireTime = stored.commitTime + retention.Milliseconds()
 		v.Version, v.ExpireTimestamp = 1, stored.expireTime
 	}
-	g.offsets[o.TopicPartition] = stored
+	g.replaceOffset(o.TopicPartition, stored)
 	k := record.GroupKey{Kind: record.KindOffsetCommit, Group: g.id, Topic: o.Topic, Partition: o.Partition}
 	c.appendRecord(k.Encode(), v.Encode())
 }
@@ -253,6 +270,7 @@ func (c *Core) onFetch(in *Fetch) Output {
 			o.Code = kerr.UnstableOffsetCommit
 		} else if stored := g.offsets[tp]; stored != nil && !omit(tp) {
 			o.Offset, o.LeaderEpoch, o.Metadata = stored.offset, stored.leaderEpoch, stored.metadata
+			o.CommitTime, o.ChangeTime, o.Commits = stored.commitTime, stored.changeTime, stored.commits
 		}
 	}
 	return out

@@ -71,7 +71,7 @@ func (c *Core) replayOffset(k *record.GroupKey, producer int64, value []byte) er
 		sequence:    c.offsetSequence,
 	}
 	if producer < 0 {
-		g.offsets[tp] = o
+		g.replaceOffset(tp, o)
 		return nil
 	}
 	c.setPendingOffset(g, tp, producer, o)
@@ -88,7 +88,7 @@ func (c *Core) ReplayTxnMarker(producer int64, commit bool) {
 		o := g.pendingOffsets[tp][producer]
 		c.removePendingOffset(g, tp, producer)
 		if old := g.offsets[tp]; commit && (old == nil || old.sequence < o.sequence) {
-			g.offsets[tp] = o
+			g.replaceOffset(tp, o)
 		}
 		// If the committed offset belongs to a deleted topic, its tombstone may have been postponed, because that
 		// tombstone would also have removed the pending offset. It can be written now.

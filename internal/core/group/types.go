@@ -298,6 +298,9 @@ type FetchedOffset struct {
 	LeaderEpoch int32
 	Metadata    string
 	Code        kerr.Code
+
+	CommitTime, ChangeTime int64 // in ms, of the last commit, and of the last that changed the offset
+	Commits                int64 // that this coordinator has seen
 }
 
 // DeleteOffsets is an OffsetDelete request. It deletes only offsets of topics that the group is not

@@ -3,6 +3,7 @@ package health
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
@@ -15,6 +16,8 @@ type Cluster struct {
 	Brokers []*Broker
 	Topics  []Topic
 	Mirrors []*Mirror
+
+	Consumers Consumers
 
 	CommandConfig string // the observer's client file, for those commands; may be empty
 	// NeedsProfile says that Address is secured, and that no client file for it is known. Those commands then
@@ -74,6 +77,20 @@ type Topic struct {
 	Name       string
 	MinISR     int // 0 if unknown
 	Partitions []*meta.Partition
+	Retention  Retention
+}
+
+// usersFirst returns the topics with the internal ones last, because a finding names only the first few.
+func usersFirst(topics []Topic) []Topic {
+	var users, internal []Topic
+	for _, t := range topics {
+		if strings.HasPrefix(t.Name, "_") {
+			internal = append(internal, t)
+		} else {
+			users = append(users, t)
+		}
+	}
+	return append(users, internal...)
 }
 
 // QuorumMember is a voter or an observer of the metadata quorum, as the leader sees it.

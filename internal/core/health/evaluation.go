@@ -36,6 +36,9 @@ type replicaID struct {
 
 // Findings returns what is wrong with the cluster, the most severe first. A nil viewer sees all names.
 func (c *Cluster) Findings(viewer Viewer) []Finding {
+	if tenant, ok := viewer.(Tenant); ok {
+		return c.tenantFindings(tenant)
+	}
 	e := &evaluation{
 		Cluster: c, viewer: viewer, reports: c.reportsByNode(),
 		nodeFaults: map[meta.NodeID]*Finding{}, replicaFaults: map[replicaID]*Finding{},
@@ -60,6 +63,7 @@ func (c *Cluster) Findings(viewer Viewer) []Finding {
 	for _, id := range nodes {
 		e.checkWorkload(id, e.reports[id])
 	}
+	e.checkConsumers()
 	e.checkMirrors()
 	e.checkSettings()
 	e.checkDrift()

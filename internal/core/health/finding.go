@@ -40,7 +40,8 @@ type Finding struct {
 	// Advisory marks a warning that a healthy cluster can have for good. Scripts go by the doctor's exit code,
 	// so outside strict mode the doctor only remarks on it.
 	Advisory bool
-	// Margin marks a warning about what has not failed yet. It changes the doctor's exit code only on request.
+	// Margin marks a warning about what has not failed yet, or about one application. It changes the
+	// doctor's exit code only on request.
 	Margin bool
 }
 

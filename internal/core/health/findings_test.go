@@ -16,7 +16,7 @@ var orders = PartitionID{"orders", 0}
 // healthyCluster has three combined nodes, and one partition on all of them.
 func healthyCluster() *Cluster {
 	p := &meta.Partition{Leader: 1, Replicas: ids{1, 2, 3}, ISR: ids{1, 2, 3}}
-	c := &Cluster{Address: "k1:9092", Topics: []Topic{{"orders", 2, []*meta.Partition{p}}}}
+	c := &Cluster{Address: "k1:9092", Topics: []Topic{{Name: "orders", MinISR: 2, Partitions: []*meta.Partition{p}}}}
 	for _, id := range p.Replicas {
 		r := &Report{ID: int64(id), Disks: []Disk{{Path: "/data", Total: 100 << 30, Free: 20 << 30}}}
 		c.Brokers = append(c.Brokers, &Broker{ID: id, Addr: fmt.Sprintf("k%d:9092", id), Contact: Answered, Report: r})

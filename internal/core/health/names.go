@@ -35,6 +35,10 @@ const (
 	TransactionHanging        Name = "transaction-hanging"
 	RebalanceLoop             Name = "rebalance-loop"
 	RebalanceStuck            Name = "rebalance-stuck"
+	ConsumerStuck             Name = "consumer-stuck"
+	ConsumerNearLoss          Name = "consumer-near-loss"
+	ConsumerLostRecords       Name = "consumer-lost-records"
+	ClientThrottled           Name = "client-throttled"
 	MirrorBehind              Name = "mirror-behind"
 	MirrorFailing             Name = "mirror-failing"
 	MirrorNotRunning          Name = "mirror-not-running"
@@ -84,6 +88,10 @@ var kinds = map[Name]struct{ category, effect string }{
 	TransactionHanging:        {"cluster", "Consumers with isolation.level=read_committed get nothing past its first offset."},
 	RebalanceLoop:             {"cluster", "The group's consumers pause often, and may process records twice."},
 	RebalanceStuck:            {"cluster", "Some or all of the group's partitions are not consumed."},
+	ConsumerStuck:             {"clients", "The application does not process new records of these partitions."},
+	ConsumerNearLoss:          {"clients", "Retention deletes records whether or not they have been read."},
+	ConsumerLostRecords:       {"clients", "Its consumers skip these records or fail, as their auto.offset.reset says."},
+	ClientThrottled:           {"clients", "That client's writes or reads may time out."},
 	MirrorBehind:              {"mirror", "A failover would lose the records that are not copied yet."},
 	MirrorFailing:             {"mirror", "The copy falls behind, and a failover would lose what it lacks."},
 	MirrorNotRunning:          {"mirror", "These topics get no new records, and still refuse other writes."},

@@ -46,6 +46,7 @@ type Report struct {
 	MissingTopics     map[string]int16  `json:",omitempty"` // needed internal topics, with their factors
 	FetchesFrom       []meta.NodeID     `json:",omitempty"` // the leaders that answer its fetches
 	BrokenLinks       []BrokenLink      `json:",omitempty"`
+	LongThrottle      time.Duration     `json:",omitempty"` // a recent delay by a quota
 	OldClients        *OldClients       `json:",omitempty"`
 
 	// FailedCallBacks holds "address: error" by caller, while most brokers cannot reach this one. Once it has

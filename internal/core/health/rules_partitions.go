@@ -70,7 +70,7 @@ func (e *evaluation) checkPartitions() {
 			refused[id] = true
 		}
 	}
-	for _, t := range e.Topics {
+	for _, t := range usersFirst(e.Topics) {
 		for i, p := range t.Partitions {
 			id := PartitionID{t.Name, int32(i)}
 			if state := PartitionState(p, t.MinISR); state != "" {

@@ -61,7 +61,7 @@ func (e *evaluation) checkVoterCount(voters []meta.NodeID) {
 
 func (e *evaluation) checkSpareReplicas() {
 	var topics examples
-	for _, t := range e.Topics {
+	for _, t := range usersFirst(e.Topics) {
 		// A partition that has already lost a replica is UnderMinISR.
 		needsAll := func(p *meta.Partition) bool { return len(p.Replicas) == t.MinISR && len(p.ISR) == t.MinISR }
 		if t.MinISR > 1 && slices.ContainsFunc(t.Partitions, needsAll) {
@@ -103,7 +103,7 @@ func (e *evaluation) checkRack(name string, racks map[meta.NodeID]string, voters
 	if stops(voters, len(voters)/2+1) {
 		stopped.add("the quorum")
 	}
-	for _, t := range e.Topics {
+	for _, t := range usersFirst(e.Topics) {
 		for i, p := range t.Partitions {
 			if stops(p.Replicas, max(1, t.MinISR)) {
 				stopped.add("writes to " + e.partitionName(PartitionID{t.Name, int32(i)}))

@@ -11,7 +11,7 @@ import (
 // checkSettings reports the settings that promise more safety than the cluster gives.
 func (e *evaluation) checkSettings() {
 	var tooHigh, unreplicated examples
-	for _, t := range e.Topics {
+	for _, t := range usersFirst(e.Topics) {
 		if len(t.Partitions) == 0 {
 			continue
 		}

@@ -21,6 +21,11 @@ func (e *evaluation) checkWorkload(id meta.NodeID, r *Report) {
 	if len(r.StuckGroups) > 0 {
 		e.add(e.stuckRebalance(node, r.StuckGroups))
 	}
+	if r.LongThrottle > 0 {
+		e.addMargin(node, ClientThrottled,
+			fmt.Sprintf("%s has delayed a client for %v because of a quota", node, r.LongThrottle.Round(time.Second)),
+			"Raise the quota, or make the client's requests smaller. Find the client with "+e.command("clients", "")+".")
+	}
 	if len(r.StuckMoves) > 0 {
 		var list examples
 		var cause *Finding

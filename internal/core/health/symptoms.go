@@ -30,7 +30,7 @@ func isListed(list []Finding, f Finding) bool {
 // partitionTotals words its findings as release 0.3.0 did, which had no names for scripts to match.
 func partitionTotals(topics []Topic) (totals []Finding) {
 	var offline, underReplicated examples
-	for _, t := range topics {
+	for _, t := range usersFirst(topics) {
 		for i, p := range t.Partitions {
 			id := PartitionID{t.Name, int32(i)}
 			if state := PartitionState(p, t.MinISR); state == PartitionOffline {

@@ -28,6 +28,10 @@ const (
 	Health = 0x4b10
 	// Traffic belongs to the top level of DescribeLogDirs. It holds a traffic.Question or Report as JSON.
 	Traffic = 0x4b18
+	// CommitHistory belongs to OffsetFetch, and is empty at the top level of the request. In the response, each
+	// committed partition has the milliseconds since its last commit, those since its offset last changed, and
+	// the number of commits that the coordinator has seen.
+	CommitHistory = 0x4b14
 )
 
 // The answers in RecordTimes that are not timestamps.

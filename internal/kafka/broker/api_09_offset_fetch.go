@@ -2,6 +2,7 @@ package broker
 
 import (
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/montag"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/broker/serving"
 	"github.com/kalda/kalda/internal/kafka/wire"
@@ -136,7 +138,7 @@ func (b *Broker) fetchOffsets(
 		x := kmsg.NewOffsetFetchResponseGroup()
 		x.Group, x.ErrorCode = g.Group, int16(out.Code)
 		if out.Code == kerr.None {
-			x.Topics = slices.DeleteFunc(groupOffsetsByTopic(img, out.Offsets, req.Version >= 10),
+			x.Topics = slices.DeleteFunc(groupOffsetsByTopic(img, out.Offsets, req),
 				func(t kmsg.OffsetFetchResponseGroupTopic) bool {
 					return in.All && !client.AllowsForAPI(acl.Topic, t.Topic)
 				})
@@ -157,17 +159,25 @@ func topicWithError(t *kmsg.OffsetFetchRequestGroupTopic, code kerr.Code) kmsg.O
 // groupOffsetsByTopic groups offsets, which are sorted by topic. If the response names topics by id, deleted
 // topics are omitted.
 func groupOffsetsByTopic(
-	img *meta.Image, offsets []group.FetchedOffset, byID bool,
+	img *meta.Image, offsets []group.FetchedOffset, req *kmsg.OffsetFetchRequest,
 ) (topics []kmsg.OffsetFetchResponseGroupTopic) {
+	byID := req.Version >= 10
+	_, wantsHistory := montag.Get(&req.UnknownTags, montag.CommitHistory)
+	now := time.Now().UnixMilli()
 	for i := 0; i < len(offsets); {
 		name := offsets[i].Topic
 		x := kmsg.OffsetFetchResponseGroupTopic{Topic: name}
 		for ; i < len(offsets) && offsets[i].Topic == name; i++ {
 			o := &offsets[i]
-			x.Partitions = append(x.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition{
+			p := kmsg.OffsetFetchResponseGroupTopicPartition{
 				Partition: o.Partition,
 				Offset:    o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: &o.Metadata, ErrorCode: int16(o.Code),
-			})
+			}
+			if wantsHistory && o.Commits > 0 {
+				history := []int64{now - o.CommitTime, now - o.ChangeTime, o.Commits}
+				montag.Set(&p.UnknownTags, montag.CommitHistory, history)
+			}
+			x.Partitions = append(x.Partitions, p)
 		}
 		if byID {
 			t := img.Topic(name)

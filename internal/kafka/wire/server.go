@@ -16,6 +16,7 @@ type Server struct {
 	startTime  time.Time
 	limitedLog *slog.Logger // rate-limited, for messages that clients can trigger at will
 	nextID     atomic.Int64
+	longMutes  longMutes
 
 	budget                  budget
 	recentListingSize       [maxAPIKey + 1]atomic.Int64 // by API key; see recentReplySize

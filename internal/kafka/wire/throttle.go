@@ -2,6 +2,7 @@ package wire
 
 import (
 	"net/netip"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -32,6 +33,7 @@ func (r *Request) Mute(d time.Duration) {
 		r.Conn.mutedUntilNanos.Store(int64(time.Since(r.Conn.srv.startTime) + d))
 		r.throttleTime = d
 		r.Conn.accounting.meter.Throttled(d)
+		r.Conn.srv.longMutes.record(d)
 		r.Conn.srv.cfg.Metrics.QuotaWaits.Inc()
 		r.Conn.srv.limitedLog.Info("throttling a client that has exceeded its quota",
 			append(r.Trace().Client.Attrs(), "api", kmsg.NameForKey(r.Key), "delay", d.Round(time.Millisecond))...)
@@ -107,4 +109,38 @@ func (s *Server) closeAfterDelay(c *Conn, d time.Duration) {
 	defer s.unregister(c)
 	clock.Sleep(s.stop, d)
 	_ = c.socket.Close()
+}
+
+const (
+	// longMute is a delay after which requests begin to time out. Shorter ones are a quota's normal work.
+	longMute = 10 * time.Second
+	// A delay is reported until a minute after its end, but at most for longMuteMemory.
+	longMuteMemory = 5 * time.Minute
+)
+
+// longMutes remembers the latest long delay, for the health checks.
+type longMutes struct {
+	mu    sync.Mutex
+	delay time.Duration
+	at    time.Time
+}
+
+func (m *longMutes) record(d time.Duration) {
+	if d < longMute {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.delay, m.at = d, time.Now()
+}
+
+// LongThrottle returns a recent delay by a quota that may have made a client's requests time out, or 0.
+func (s *Server) LongThrottle() time.Duration {
+	m := &s.longMutes
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if time.Since(m.at) > min(m.delay+time.Minute, longMuteMemory) {
+		return 0
+	}
+	return m.delay
 }

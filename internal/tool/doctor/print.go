@@ -30,7 +30,7 @@ func (r *Report) WriteText(w io.Writer, verbose bool) {
 	}
 	r.writeByCategory(w)
 	if slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Uncounted }) {
-		fmt.Fprintln(w, "Findings about margins count below, and in the exit code, only with --strict.")
+		fmt.Fprintln(w, "Findings about margins and clients count below, and in the exit code, only with --strict.")
 	}
 	fmt.Fprintf(w, "errors: %d, warnings: %d, info: %d\n", r.count(Error), r.count(Warning), r.count(Info))
 }

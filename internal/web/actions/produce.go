@@ -74,14 +74,19 @@ func produceBatch(
 	return answer.BaseOffset, resultOf(answer.ErrorCode, answer.ErrorMessage)
 }
 
-// Copy returns the exact key, value and headers of a stored record, for Produce.
-func Copy(ctx context.Context, c *kafkaquery.Cluster, at Position) (copied batch.Record, err error) {
+// Copy returns the exact key, value and headers of a stored record, for Produce. Every consumer gets the
+// copy. So if the original is withheld from some, the user must have accepted its present outcome.
+func Copy(
+	ctx context.Context, c *kafkaquery.Cluster, at Position, accepted kafkaquery.Outcome,
+) (copied batch.Record, err error) {
 	refusal := conflict("Partition %d of %s has no record at offset %d.", at.Index, at.Topic, at.Offset)
 	_, err = c.ReadRecords(ctx, at.Partition, at.Offset, func(rec *kafkaquery.Record) bool {
 		switch {
 		case rec.Err != nil:
 			refusal = rec.Err
 		case rec.Offset != at.Offset || rec.Control: // After compaction, a fetch brings the next record.
+		case rec.Outcome.Withheld() && rec.Outcome != accepted:
+			refusal = conflict("The record's transaction is %s. Nothing was sent. Confirm to resend it anyway.", rec.Outcome)
 		case rec.Headers.Len() > maxHeaders:
 			refusal = conflict("The record has more than %d headers.", maxHeaders)
 		default:

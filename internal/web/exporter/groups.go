@@ -41,7 +41,22 @@ func WriteGroups(
 	}
 	committedGauge.writeSums(w, groups)
 	lagGauge.writeSums(w, groups)
+	writeLeftTopics(w, groups)
 	return err
+}
+
+// writeLeftTopics lets alerts ignore the offsets that remain after a group has moved to other topics. During
+// a rebalance the assignment is incomplete, and proves nothing.
+func writeLeftTopics(w *obs.TextWriter, groups []*kafkaquery.Group) {
+	const name = "kalda_consumergroup_topic_left"
+	w.Family(name, "gauge", "1 if the group has offsets in the topic, but its members read only other topics.")
+	for _, g := range groups {
+		assigned := g.AssignedTopics()
+		isSettled := g.State == "Stable" && len(assigned) > 0
+		for topic := range byTopic(g.Offsets) {
+			w.Sample(name, float64(oneIf(isSettled && !assigned[topic])), "consumergroup", g.Name, "topic", topic)
+		}
+	}
 }
 
 // WriteLagComplete tells alert rules whether missing lag series mean that something has failed.

@@ -60,7 +60,9 @@ func (c *Cache) Findings(ctx context.Context, viewer health.Viewer) []health.Fin
 	if age <= usableFor {
 		findings = last(viewer)
 	}
-	looksHealthy := len(findings) == 0 || findings[0].Severity == health.Info
+	looksHealthy := !slices.ContainsFunc(findings, func(f health.Finding) bool {
+		return f.Severity > health.Info && !f.Name.ConcernsConsumers()
+	})
 	if age > recentFor && looksHealthy {
 		late := health.Gap{Kind: health.Failed, What: "the current state", Why: "some nodes have not answered yet"}
 		findings = slices.Insert(findings, 0, late.Finding("the cluster"))

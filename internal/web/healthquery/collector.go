@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -13,7 +14,7 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// Collector observes a Kafka cluster.
+// Collector observes a Kafka cluster. It runs one collection at a time.
 type Collector struct {
 	Brokers *Links
 	// TryDial connects to an address without TLS, and closes the connection at once.
@@ -24,6 +25,9 @@ type Collector struct {
 	Controller kmsg.Requestor
 	// KnowsMoves says that the metadata marks the replicas that are being added, as a KRaft image does.
 	KnowsMoves bool
+
+	consumers  health.Consumers // of the last survey
+	nextSurvey time.Time
 }
 
 // Collect adds the nodes' own answers to a cluster's metadata.
@@ -60,6 +64,7 @@ func (k *Collector) Collect(ctx context.Context, c *health.Cluster) {
 			c.Gaps = append(c.Gaps, gap("the reassignments", err))
 		}
 	}
+	k.observeConsumers(ctx, c)
 }
 
 // findZooKeeperController returns the way to the broker that is the controller, or nil.

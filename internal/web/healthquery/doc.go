@@ -5,5 +5,6 @@
 // Kalda's nodes add a health.Report: in the tagged field montag.Health, or as the answer to the word hlth.
 //
 // Nodes are asked in parallel, and every call has a timeout. A healthy broker gets two requests. If there
-// are mirrors, one broker is also asked for their status.
+// are mirrors, one broker is also asked for their status. The survey of the groups costs more, and
+// consumers.go bounds it.
 package healthquery

@@ -49,7 +49,8 @@ func (l *Links) To(id meta.NodeID, addr string) kmsg.Requestor {
 	l.links[id] = &link{addr: addr, timeout: l.Timeout, client: peer.New(peer.Config{
 		Addr: peer.FixedAddr(addr), Network: l.Network, ClientID: "kalda-health", Idempotent: true,
 		Identity: peer.FixedIdentity(l.ClusterID, id), MaxBackoff: 10 * time.Millisecond,
-		MaxVersions: map[kmsg.Key]int16{kmsg.ApiVersions: 0, kmsg.Fetch: 12}, // Later fetches need topic ids.
+		// Later versions of the fetches need topic ids.
+		MaxVersions: map[kmsg.Key]int16{kmsg.ApiVersions: 0, kmsg.Fetch: 12, kmsg.OffsetFetch: 9},
 	})}
 	return l.links[id]
 }

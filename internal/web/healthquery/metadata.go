@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -95,7 +96,7 @@ func addFencedBrokers(ctx context.Context, server kmsg.Requestor, c *health.Clus
 	return kerr.FromWire(resp.ErrorCode)
 }
 
-// addTopicSettings fills in each topic's min.insync.replicas, and finds the mirrors.
+// addTopicSettings fills in each topic's min.insync.replicas and retention, and finds the mirrors.
 func addTopicSettings(
 	ctx context.Context, server kmsg.Requestor, c *health.Cluster, ids map[string]meta.UUID,
 ) error {
@@ -104,15 +105,25 @@ func addTopicSettings(
 	for i, t := range c.Topics {
 		names[i] = t.Name
 	}
-	settings, err := Settings(ctx, server, kmsg.ConfigResourceTypeTopic, names, key, mirrortag.Key)
+	settings, err := Settings(ctx, server, kmsg.ConfigResourceTypeTopic, names,
+		key, mirrortag.Key, "retention.ms", "retention.bytes", "cleanup.policy")
 	for i, t := range c.Topics {
 		c.Topics[i].MinISR, _ = strconv.Atoi(valueOf(settings[t.Name], key)) // It stays 0 if it is unknown.
+		c.Topics[i].Retention = retentionIn(settings[t.Name])
 		if value := valueOf(settings[t.Name], mirrortag.Key); value != "" {
 			m := &health.Mirror{Topic: t.Name, ID: ids[t.Name], Setting: mirrortag.Parse(value)}
 			c.Mirrors = append(c.Mirrors, m)
 		}
 	}
 	return err
+}
+
+// retentionIn leaves what is unknown at zero.
+func retentionIn(settings []Setting) (r health.Retention) {
+	r.Ms, _ = strconv.ParseInt(valueOf(settings, "retention.ms"), 10, 64)
+	r.Bytes, _ = strconv.ParseInt(valueOf(settings, "retention.bytes"), 10, 64)
+	r.OnlyCompacts = len(settings) > 0 && !strings.Contains(valueOf(settings, "cleanup.policy"), "delete")
+	return r
 }
 
 // Setting is the effective value of a key. A broker withholds sensitive values.

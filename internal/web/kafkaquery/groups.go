@@ -30,12 +30,24 @@ const groupsPerRequest = 100
 type Group struct {
 	Name, Type, State string
 	Coordinator       meta.NodeID
+	ProtocolType      string // empty if the group has never had members
 
 	Members      []Member // see LoadMembers
 	MembersKnown bool
 	Refused      bool     // The group uses a topic that the user may not describe, so its members are not known.
 	Offsets      []Offset // see LoadLag; sorted by topic and partition
 	OffsetsKnown bool
+}
+
+// AssignedTopics returns the topics of which some member has a partition.
+func (g *Group) AssignedTopics() map[string]bool {
+	topics := map[string]bool{}
+	for _, m := range g.Members {
+		for _, p := range m.Assigned {
+			topics[p.Topic] = true
+		}
+	}
+	return topics
 }
 
 // Member is a member of a group.
@@ -75,7 +87,9 @@ func (c *Cluster) Groups(ctx context.Context) ([]*Group, error) {
 				continue // Describe on the cluster lists all groups, but every request about this one would fail.
 			}
 			kind := cmp.Or(strings.ToLower(g.GroupType), Classic)
-			groups = append(groups, &Group{Name: g.Group, Type: kind, State: g.GroupState, Coordinator: id})
+			groups = append(groups, &Group{
+				Name: g.Group, Type: kind, State: g.GroupState, Coordinator: id, ProtocolType: g.ProtocolType,
+			})
 		}
 		return kerr.FromWire(resp.ErrorCode)
 	})

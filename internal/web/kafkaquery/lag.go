@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/montag"
 )
@@ -29,6 +30,8 @@ type Offset struct {
 	End       int64         // the high watermark, or Unknown
 	Lag       int64         // records, or Unknown; 0 if the group has committed past the end
 	Age       time.Duration // of the next record to consume, or Unknown; see LoadAges
+
+	History *health.CommitHistory // nil if the coordinator does not tell
 }
 
 // HasCommit reports whether the group has committed an offset for the partition.
@@ -177,6 +180,7 @@ func (g *Group) addOffset(p Partition, committed, lag int64) {
 
 func (b *groupBatch) fetchOffsets(ctx context.Context) error {
 	req := kmsg.NewPtrOffsetFetchRequest()
+	montag.Set(&req.UnknownTags, montag.CommitHistory, nil)
 	for _, name := range b.names {
 		req.Groups = append(req.Groups, kmsg.OffsetFetchRequestGroup{Group: name})
 	}
@@ -197,10 +201,23 @@ func (b *groupBatch) fetchOffsets(ctx context.Context) error {
 			for _, p := range t.Partitions {
 				g.OffsetsKnown = !b.failed(p.ErrorCode) && g.OffsetsKnown
 				g.addOffset(Partition{t.Topic, p.Partition}, p.Offset, Unknown)
+				g.Offsets[len(g.Offsets)-1].History = historyIn(&p.UnknownTags)
 			}
 		}
 	}
 	return nil
+}
+
+func historyIn(tags *kmsg.Tags) *health.CommitHistory {
+	values, _ := montag.Get(tags, montag.CommitHistory)
+	if len(values) < 3 {
+		return nil
+	}
+	return &health.CommitHistory{
+		SinceCommit: time.Duration(values[0]) * time.Millisecond,
+		SinceChange: time.Duration(values[1]) * time.Millisecond,
+		Repeated:    values[2] > 1,
+	}
 }
 
 func (b *groupBatch) fetchShareOffsets(ctx context.Context) error {

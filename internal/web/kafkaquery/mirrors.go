@@ -163,7 +163,7 @@ func (s *statusSearch) read(
 			return false, err
 		}
 		s.bytes += len(f.batches)
-		if err := r.readBatches(ctx, f.batches); err != nil {
+		if err := r.readBatches(ctx, f); err != nil {
 			return false, err
 		}
 	}

@@ -28,6 +28,7 @@ type Record struct {
 	Offset, Timestamp      int64
 	ProducerID             int64
 	Transactional, Control bool
+	Outcome                Outcome
 	Err                    error
 }
 
@@ -41,7 +42,7 @@ func (c *Cluster) ReadRecords(
 	r := recordReader{next: from, end: math.MaxInt64, visit: visit, codec: codec}
 	for range maxFetches {
 		f, err := c.awaitRemote(p, r.next, func() (fetched, error) {
-			return fetchFrom(ctx, c.broker(c.leaderOf(p)), newFetch(p, r.next, fetchBytes))
+			return fetchWithOutcomes(ctx, c.broker(c.leaderOf(p)), newFetch(p, r.next, fetchBytes))
 		})
 		if err != nil {
 			return r.next, err
@@ -49,7 +50,7 @@ func (c *Cluster) ReadRecords(
 		if len(f.batches) == 0 { // Compaction may have removed the last records.
 			return max(r.next, f.highWatermark), nil
 		}
-		if err := r.readBatches(ctx, f.batches); err != nil || r.stopped {
+		if err := r.readBatches(ctx, f); err != nil || r.stopped {
 			return r.next, err
 		}
 	}
@@ -86,6 +87,8 @@ func newFetch(p Partition, offset int64, maxBytes int32) *kmsg.FetchRequest {
 type fetched struct {
 	batches       []byte
 	highWatermark int64
+	lastStable    int64
+	outcomes      outcomes
 }
 
 // fetchFrom sends a fetch. It repeats one that was throttled, for which the connection first waits.
@@ -111,6 +114,7 @@ func fetchedFrom(resp *kmsg.FetchResponse) (f fetched, err error) {
 	}
 	answer := &resp.Topics[0].Partitions[0]
 	f.batches, f.highWatermark = answer.RecordBatches, answer.HighWatermark
+	f.lastStable, f.outcomes.aborted = answer.LastStableOffset, abortedIn(answer)
 	return f, kerr.FromWire(answer.ErrorCode)
 }
 
@@ -128,7 +132,8 @@ type recordReader struct {
 	stopped bool   // by visit
 }
 
-func (r *recordReader) readBatches(ctx context.Context, data []byte) error {
+func (r *recordReader) readBatches(ctx context.Context, f fetched) error {
+	data := f.batches
 	for len(data) > 0 && !r.stopped && r.next < r.end {
 		if err := ctx.Err(); err != nil { // One fetch may decompress to gigabytes.
 			return err
@@ -152,6 +157,10 @@ func (r *recordReader) readBatches(ctx context.Context, data []byte) error {
 			return nil
 		}
 		r.bytes += int64(len(entry))
+		r.record.Outcome = ""
+		if v.Transactional() {
+			r.record.Outcome = f.outcomes.next(v.ProducerID(), int64(v.BaseOffset()), v.Control())
+		}
 		if err = r.readBatch(v); errors.Is(err, batch.ErrTooBig) {
 			err = fmt.Errorf("it decompresses to more than %d MiB", maxDecompressed>>20)
 		}

@@ -126,7 +126,7 @@ func (s *Scan) readOnce(ctx context.Context, p Partition, r *recordReader, maxBy
 		return err
 	}
 	s.Bytes += int64(len(f.batches))
-	if err := r.readBatches(ctx, f.batches); err != nil {
+	if err := r.readBatches(ctx, f); err != nil {
 		return err
 	}
 	if s.Progress != nil {
@@ -175,7 +175,7 @@ func (f *scanFetcher) fetch(ctx context.Context, p Partition, offset int64, maxB
 		broker = client
 	}
 	return f.cluster.awaitRemote(p, offset, func() (fetched, error) {
-		answer, err := fetchFrom(ctx, broker, newFetch(p, offset, maxBytes))
+		answer, err := fetchWithOutcomes(ctx, broker, newFetch(p, offset, maxBytes))
 		if err != nil && !errors.As(err, new(kerr.Code)) { // A code concerns only this partition.
 			f.failed[leader] = err
 		}

@@ -94,6 +94,9 @@ func (w lineWriter) writeRecord(p kafkaquery.Partition, rec *kafkaquery.Record, 
 		}
 		w.put("]")
 	}
+	if rec.Outcome.Withheld() {
+		_, _ = fmt.Fprintf(w, `,"outcome":%q`, rec.Outcome)
+	}
 	_, err := w.WriteString("}\n")
 	return err
 }

@@ -170,7 +170,7 @@ func resend(ctx context.Context, r *request) (none actions.Outcome, err error) {
 	if err != nil {
 		return none, err
 	}
-	rec, err := actions.Copy(ctx, r.cluster, o.Position)
+	rec, err := actions.Copy(ctx, r.cluster, o.Position, kafkaquery.Outcome(r.Form.Get("consent")))
 	if err != nil {
 		return none, err
 	}

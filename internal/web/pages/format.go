@@ -40,6 +40,7 @@ func templateFuncs() template.FuncMap {
 		"message":  message,
 		"plural":   plural,
 		"sentence": sentence,
+		"advice":   layOutAdvice,
 		"contains": slices.Contains[[]meta.NodeID],
 	}
 }

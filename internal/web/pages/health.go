@@ -3,6 +3,7 @@ package pages
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/core/meta"
@@ -33,11 +34,16 @@ type findings []health.Finding
 // Status returns the banner's color and headline.
 func (f findings) Status() status {
 	isFault := func(f health.Finding) bool { return f.Severity == health.Warning && !f.Margin }
+	hurtsClients := func(f health.Finding) bool {
+		return f.Name.ConcernsConsumers() || f.Name == health.ClientThrottled
+	}
 	switch {
 	case len(f) > 0 && f[0].Severity == health.Error:
 		return status{critical, "Unhealthy"}
 	case slices.ContainsFunc(f, isFault):
 		return status{warning, "Unhealthy"}
+	case slices.ContainsFunc(f, hurtsClients):
+		return status{warning, "Clients need attention"}
 	case len(f) > 0 && f[0].Severity == health.Warning:
 		return status{warning, "Healthy but at risk"}
 	case slices.ContainsFunc(f, func(f health.Finding) bool { return f.Name == health.CheckIncomplete }):
@@ -53,6 +59,41 @@ func (r *request) findings(ctx context.Context) findings {
 		viewer = new(access.User)
 	}
 	return r.Health.Findings(ctx, viewer)
+}
+
+// ownConsumers returns the findings about the groups of a user who may not describe the cluster.
+func (r *request) ownConsumers(ctx context.Context) findings {
+	all := r.Health.Findings(ctx, health.Tenant{Viewer: r.User})
+	return slices.DeleteFunc(all, func(f health.Finding) bool { return !f.Name.ConcernsConsumers() })
+}
+
+// advice is a finding's next step. Its text names the tools, and the whole commands follow it.
+type advice struct {
+	Text     []textSpan
+	Commands []string
+}
+
+type textSpan struct {
+	Text   string
+	IsCode bool
+}
+
+// layOutAdvice splits a text in which commands and flags stand in backquotes.
+func layOutAdvice(next string) (a advice) {
+	// Several commands stay whole in the text, which says when to use each.
+	hasOneCommand := strings.Count(next, "`kalda ") == 1
+	for i, text := range strings.Split(sentence(next), "`") {
+		isCode := i%2 == 1
+		words := strings.Fields(text)
+		if isCode && len(words) >= 2 && !strings.HasPrefix(text, "-") {
+			a.Commands = append(a.Commands, text)
+			if words[0] == "kalda" && hasOneCommand {
+				text = "kalda " + words[1]
+			}
+		}
+		a.Text = append(a.Text, textSpan{text, isCode})
+	}
+	return a
 }
 
 // partitionState orders the states of a partition from best to worst.

@@ -65,6 +65,8 @@ func overviewPage(ctx context.Context, r *request) (any, error) {
 		if r.HasZooKeeper() {
 			wg.Go(func() { ensemble = r.ZooKeeper().Ensemble(ctx) })
 		}
+	} else if r.Kafka.CheckACLs() == nil {
+		wg.Go(func() { o.Health = r.ownConsumers(ctx) })
 	}
 	groups := groupsByLag(ctx, r, kafkaquery.AllTopics)
 	o.Groups, o.Lagging.Groups = len(groups), describeGroups(ctx, r, groups[:min(len(groups), overviewGroups)])
@@ -99,7 +101,7 @@ func (o *overview) addPartitions(r *request) {
 		}
 	}
 	if !o.SeesCluster && r.Kafka.CheckACLs() == nil {
-		o.Health = health.TopicFindings(visible)
+		o.Health = append(health.TopicFindings(visible), o.Health...)
 	}
 }
 

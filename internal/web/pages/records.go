@@ -45,7 +45,7 @@ type recordRow struct {
 	Size              int64 // of the value, as stored
 	Headers           []headerRow
 	MoreHeaders       int
-	Transactional     bool
+	Outcome           kafkaquery.Outcome
 	Note              string // instead of key and value
 }
 
@@ -219,7 +219,7 @@ func (v *recordView) row(ctx context.Context, p kafkaquery.Partition, atLength b
 		row.Value.indentJSON(v.value(ctx).data)
 	}
 	row.Size = int64(len(rec.Value))
-	row.Transactional, row.MoreHeaders = rec.Transactional, rec.Headers.Len()-headers
+	row.Outcome, row.MoreHeaders = rec.Outcome, rec.Headers.Len()-headers
 	room := maxHeaderBytes
 	for i, h := range rec.Headers.All() {
 		if i == headers {

@@ -84,6 +84,17 @@ function followTail(tail) {
   setTimeout(repeat, 1000);
 }
 
+// offerCopy enables a command's button. Browsers offer navigator.clipboard only over HTTPS and on localhost.
+function offerCopy(command) {
+  const button = command.querySelector("button");
+  button.hidden = false;
+  button.onclick = () => {
+    getSelection().selectAllChildren(command.querySelector("code"));
+    button.textContent = document.execCommand("copy") ? "Copied" : "Selected";
+  };
+}
+
 showLocalTimes(document);
+document.querySelectorAll(".command").forEach(offerCopy);
 document.querySelectorAll("input[data-time]").forEach(sendLocalTime);
 document.querySelectorAll("#tail").forEach(followTail);

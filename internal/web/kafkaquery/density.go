@@ -1,0 +1,48 @@
+package kafkaquery
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/montag"
+)
+
+// BytesPerOffset returns the mean size of an offset on the leaders' disks. Each range is a whole log.
+func (c *Cluster) BytesPerOffset(ctx context.Context, logs []Range) (map[Partition]float64, error) {
+	ranges := map[Partition]Range{}
+	for _, r := range logs {
+		ranges[r.Partition] = r
+	}
+	sizes := map[Partition]float64{}
+	var mu sync.Mutex
+	partitions := slices.Collect(maps.Keys(ranges))
+	err := scatter(partitions, c.leaderOf, func(leader meta.NodeID, led []Partition) error {
+		req := &kmsg.DescribeLogDirsRequest{Topics: logDirsTopics(led)}
+		montag.Set(&req.UnknownTags, montag.RemoteTier, nil)
+		resp, err := req.RequestWith(ctx, c.broker(leader))
+		if err != nil {
+			return err
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		for _, dir := range resp.Dirs {
+			for _, t := range dir.Topics {
+				for _, p := range t.Partitions {
+					r := ranges[Partition{t.Topic, p.Partition}]
+					tiers, _ := montag.GetTiers(&p.UnknownTags)
+					if local := r.End - max(r.Start, tiers.LocalStart); local > 0 && !p.IsFuture {
+						sizes[r.Partition] = float64(p.Size) / float64(local)
+					}
+				}
+			}
+		}
+		return kerr.FromWire(resp.ErrorCode)
+	})
+	return sizes, err
+}
