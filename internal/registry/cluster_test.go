@@ -131,6 +131,17 @@ func TestWritesResumeOnceASilentBrokerIsFenced(t *testing.T) {
 	})
 }
 
+func TestProtobufKeepsTheIDOfItsFormerText(t *testing.T) {
+	run(t, clustertest.Config{Combined: 1}, func(r rig) {
+		r.want(1, "GET /subjects", "200 []")
+		r.produce(`{"keytype":"SCHEMA","subject":"s","version":1,"magic":1}`,
+			`{"subject":"s","version":1,"id":7,"schemaType":"PROTOBUF","schema":"syntax = \"proto2\";\n\n`+
+				`message A {\n  map<bool, bool> m = 1;\n\n  message B {\n  }\n\n  message C {\n  }\n}\n"}`)
+		const sent = "message A { map<bool, bool> m = 1; message B {} message C {} }"
+		r.want(1, `POST /subjects/s/versions {"schemaType":"PROTOBUF","schema":"`+sent+`"}`, `200 *"id":7,`)
+	})
+}
+
 func TestTakeover(t *testing.T) {
 	run(t, clustertest.Config{Combined: 1}, func(r rig) {
 		r.want(1, "GET /subjects", "200 []")

@@ -114,6 +114,16 @@ func (p parser) Structure(source subjects.Source, normalize bool) (string, error
 	})
 }
 
+// FormerText implements subjects.Parser. Only Protobuf's text has changed.
+func (p parser) FormerText(source subjects.Source) (string, error) {
+	return p.render(source, func(s schema.Schema) string {
+		if changed, ok := s.(interface{ FormerText() string }); ok {
+			return changed.FormerText()
+		}
+		return s.Canonical()
+	})
+}
+
 // Violations implements subjects.Parser.
 func (p parser) Violations(source subjects.Source) ([]subjects.Violation, error) {
 	if err := p.cache.checks.acquire(p.ctx, p.from); err != nil {

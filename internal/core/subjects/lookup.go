@@ -98,7 +98,8 @@ func (s *State) Lookup(p Parser, r Request, withDeleted bool) (*Version, error) 
 //  1. the bytes that were sent, which needs no parser;
 //  2. the text that would be stored, which comes first if the client asks for normalization;
 //  3. that text after printing the stored one again, since it may come from another registry's printer;
-//  4. the parsed structure.
+//  4. the text that Kalda 0.4.0 stored;
+//  5. the parsed structure.
 func (s *State) find(p Parser, c *candidate, versions []*Version) (*Version, error) {
 	var related, sameReferences []*Version
 	for _, v := range slices.Backward(versions) {
@@ -121,6 +122,13 @@ func (s *State) find(p Parser, c *candidate, versions []*Version) (*Version, err
 	reprint := func(source Source) (string, error) { return p.Print(source, c.Normalize) }
 	if v, err := s.findByForm(sameReferences, reprint, c.Text); v != nil || err != nil {
 		return v, err
+	}
+	former, err := p.FormerText(c.source)
+	if err != nil {
+		return nil, err
+	}
+	if i := slices.IndexFunc(sameReferences, func(v *Version) bool { return v.Text == former }); i >= 0 {
+		return sameReferences[i], nil
 	}
 	return s.findByStructure(p, c, related)
 }

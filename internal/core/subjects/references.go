@@ -25,6 +25,8 @@ type Parser interface {
 	Print(schema Source, normalize bool) (string, error)
 	// Structure returns a text that equal schemas share, even if only one has its references written out.
 	Structure(schema Source, normalize bool) (string, error)
+	// FormerText returns the text that Kalda 0.4.0 stored for a schema.
+	FormerText(schema Source) (string, error)
 	// Violations returns the rules for new schemas that a schema breaks.
 	Violations(schema Source) ([]Violation, error)
 	// CheckReads returns the reasons, if any, why reader cannot read what was written with writer.

@@ -14,6 +14,7 @@ import (
 type anyText struct{}
 
 func (anyText) Print(s Source, _ bool) (string, error)     { return s.Text, nil }
+func (anyText) FormerText(s Source) (string, error)        { return s.Text, nil }
 func (anyText) Structure(s Source, _ bool) (string, error) { return s.Text, nil }
 func (anyText) Violations(Source) ([]Violation, error)     { return nil, nil }
 func (anyText) CheckReads(_, _ Source) ([]string, error)   { return nil, nil }
