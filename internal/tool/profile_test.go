@@ -27,12 +27,17 @@ func TestProfile(t *testing.T) {
 	address := startNode(t, "127.0.0.1:0").Addr("PLAINTEXT").String()
 	valid := "bootstrap.servers=" + address + " # a comment\n"
 	const invalid = "security.protocol=SSL\n" // A command that used it would fail.
+	withRegistry := "produce a 1 --schema-registry http://" + address + " --command-property "
+	tokenEndpoint := "sasl.oauthbearer.token.endpoint.url=http://" + address
 	for _, c := range []struct{ profile, line, want string }{
 		{valid, "topics --create --topic a --config retention.ms=1000000", "Created topic a"},
 		{valid, "log-dirs --describe --broker-list 1", `"broker":1`},
 		{valid, "cluster cluster-id", "Cluster ID"},
 		{valid, "broker-api-versions", "Produce(0)"},
 		{valid + "basic.auth.user.info=a:b", "produce a 1 --schema-registry http://" + address, "is not sent"},
+		{valid, withRegistry + "basic.auth.credentials.source=SASL_INHERIT", "is not sent"},
+		{valid, withRegistry + "schema.registry.basic.auth.credentials.source=SASL_INHERIT", "is not sent"},
+		{valid, "produce a 1 --command-property " + tokenEndpoint, "is not sent to a token endpoint"},
 
 		{invalid, "topics --list", "has no bootstrap.servers"},
 		{invalid, "mirror status", "has no bootstrap.servers"},

@@ -71,10 +71,9 @@ func (env *Env) ApplyProfile(s *opt.Spec, o *opt.Options) error {
 	if servers == "" {
 		return fmt.Errorf("%s: %s has no bootstrap.servers", ProfileVariable, file)
 	}
-	namesRegistry := o.Has("schema-registry") || setsProperty(o, "schema.registry.url")
-	if namesRegistry && hasRegistryLogin(profile) {
-		return fmt.Errorf("%s: its login is not sent to a registry that the command line names; "+
-			"pass the file as --command-config", ProfileVariable)
+	if service := otherRecipientOfLogin(o, profile); service != "" {
+		return fmt.Errorf("%s: its login is not sent to a %s that the command line names; "+
+			"pass the file as --command-config", ProfileVariable, service)
 	}
 	o.Set("bootstrap-server", servers)
 	o.Set(fileOptions[0], file)
@@ -125,17 +124,36 @@ func needsAddress(s *opt.Spec, o *opt.Options) bool {
 	return !hasOldName && !hasAddress && !setsProperty(o, "bootstrap.servers")
 }
 
-func setsProperty(o *opt.Options, key string) bool {
+func setsProperty(o *opt.Options, key string) bool { return len(propertyValues(o, key)) > 0 }
+
+// propertyValues returns the values that the command line gives to any of these client properties.
+func propertyValues(o *opt.Options, keys ...string) []string {
+	var values []string
 	options := []string{"command-property", "consumer-property", "producer-property", "producer-props"}
 	for _, name := range options {
 		for _, pair := range o.AllValues(name) {
-			given, _, _ := strings.Cut(pair, "=")
-			if strings.TrimSpace(given) == key {
-				return true
+			key, value, _ := strings.Cut(pair, "=")
+			if slices.Contains(keys, strings.TrimSpace(key)) {
+				values = append(values, strings.TrimSpace(value))
 			}
 		}
 	}
-	return false
+	return values
+}
+
+// otherRecipientOfLogin returns the kind of service, other than a broker, that would receive the profile's
+// login at an address from the command line. It returns "" if there is none.
+func otherRecipientOfLogin(o *opt.Options, profile map[string]string) string {
+	const source = "basic.auth.credentials.source"
+	inheritsLogin := slices.Contains(propertyValues(o, source, "schema.registry."+source), "SASL_INHERIT")
+	namesRegistry := o.Has("schema-registry") || setsProperty(o, "schema.registry.url")
+	switch {
+	case namesRegistry && (inheritsLogin || hasRegistryLogin(profile)):
+		return "registry"
+	case setsProperty(o, "sasl.oauthbearer.token.endpoint.url"):
+		return "token endpoint"
+	}
+	return ""
 }
 
 func hasRegistryLogin(profile map[string]string) bool {
