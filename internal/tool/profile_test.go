@@ -45,6 +45,7 @@ func TestProfile(t *testing.T) {
 		{invalid, "doctor", "has no bootstrap.servers"},
 
 		{invalid, "cluster cluster-id -b " + address, "Cluster ID"},
+		{invalid, "transactions --boot " + address + " list", "TransactionalId"},
 		{invalid, "get-offsets --broker-list " + address, "a:0:0"},
 		{invalid, "producer-perf-test --topic a --num-records 1 --record-size 1 --throughput -1 " +
 			"--producer-props bootstrap.servers=" + address, "1 records sent"},

@@ -92,11 +92,12 @@ func (env *Env) printCommandHelp(w io.Writer, global *opt.Spec, commands []Comma
 // splitCommand splits args at the subcommand: the first word that is neither an option nor the value of a
 // global option.
 func splitCommand(global *opt.Spec, args []string) (before []string, word string, after []string) {
+	withPrefixes := opt.Spec{Flags: global.Flags, Argparse: true}
 	for i := 0; i < len(args); i++ {
 		if !strings.HasPrefix(args[i], "-") {
 			return args[:i], args[i], args[i+1:]
 		}
-		if global.TakesValue(args[i]) {
+		if withPrefixes.TakesValue(args[i]) {
 			i++
 		}
 	}
