@@ -37,6 +37,7 @@ func TestJSON_ListingsAndDescriptions(t *testing.T) {
 	backups := "file://" + filepath.ToSlash(t.TempDir())
 	expectJSON(t, "topics --list"+b, `^\[\]$`)
 	expectJSON(t, "lag"+b, `^\[\]$`)
+	expectJSON(t, "balance"+b, `^\[\]$`)
 	for _, line := range []string{
 		"topics --create --topic a --config retention.ms=7d",
 		"configs --alter --topic a --add-config retention.bytes=10GiB",
@@ -222,6 +223,9 @@ func TestReplicationFactorAndLag(t *testing.T) {
 				})
 			}
 		}
+		expect("decommission 3 --dry-run --json", 0, `(?s)"blocked": false,.*"to": \[\s+[24],\s+[24]\s+\]`)
+		expect("decommission 3 --json", 1, "--json needs --dry-run")
+		expect("balance --execute --json", 1, "cannot be used with --execute")
 		expect(alter+"4", 1, "too few brokers")
 		expect(alter+"1", 1, "min.insync.replicas of 2")
 		expect("consumer-groups --reset-offsets --group g --topic a --to-earliest --execute --strict", 0, "")

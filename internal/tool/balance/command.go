@@ -46,6 +46,7 @@ func newSpec(about string, extra ...opt.Flag) *opt.Spec {
 // commandRun is one run of `kalda balance` or `kalda decommission`.
 type commandRun struct {
 	*balancer.Balancer
+	env  *cli.Env
 	cfg  balance.Config
 	view *balancer.View // the cluster before any change
 	out  *printer
@@ -53,7 +54,9 @@ type commandRun struct {
 
 // Balance runs `kalda balance`.
 func Balance(env *cli.Env, args []string) int {
-	s := newSpec(aboutBalance, opt.Flag{Name: "execute", Help: "Run the plan. Without this option, the plan is only printed."})
+	s := newSpec(aboutBalance,
+		opt.Flag{Name: "execute", Help: "Run the plan. Without this option, the plan is only printed."},
+		cli.JSONFlag())
 	return runCommand(env, args, s, false, func(ctx context.Context, s *commandRun, o *opt.Options) error {
 		if !o.Has("execute") {
 			plan, err := s.dryRun(ctx)
@@ -88,6 +91,7 @@ func Balance(env *cli.Env, args []string) int {
 func Decommission(env *cli.Env, args []string) int {
 	s := newSpec(aboutDecommission,
 		opt.Flag{Name: "dry-run", Help: "Check and print the plan, but change nothing."},
+		cli.JSONFlag("dry-run"),
 		opt.Flag{Name: "no-unregister", Help: "Exit as soon as the brokers can be stopped, without waiting to unregister them."})
 	return runCommand(env, args, s, true, func(ctx context.Context, s *commandRun, o *opt.Options) error {
 		if err := s.CheckRemoval(ctx, s.view, s.cfg.Remove); err != nil {
@@ -114,10 +118,14 @@ func Decommission(env *cli.Env, args []string) int {
 // dryRun prints the plan with all its moves.
 func (s *commandRun) dryRun(ctx context.Context) (balance.Plan, error) {
 	plan, err := s.Preview(ctx, s.view, s.cfg)
-	if err == nil {
-		s.out.printPlan(&plan, s.view, true)
+	if err != nil {
+		return plan, err
 	}
-	return plan, err
+	if s.env.WantsJSON() {
+		s.env.AddJSON(planObjects(&plan)...)
+	}
+	s.out.printPlan(&plan, s.view, !s.env.WantsJSON())
+	return plan, nil
 }
 
 // runCommand parses args, reads the state of the cluster, calls do, and returns the exit code. takesIDs means
@@ -137,7 +145,10 @@ func runCommand(env *cli.Env, args []string, spec *opt.Spec, takesIDs bool,
 	if code := env.HandleHelpAndVersion(spec, o, args); code >= 0 {
 		return code
 	}
-	s := &commandRun{out: newPrinter(env)}
+	if o.Has("json") && o.Has("execute") {
+		return env.PrintUsageError(spec, "--json prints a plan, and cannot be used with --execute.")
+	}
+	s := &commandRun{env: env, out: newPrinter(env)}
 	if s.cfg, err = parseConfig(o, takesIDs); err != nil {
 		return env.PrintUsageError(spec, err.Error())
 	}

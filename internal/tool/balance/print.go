@@ -82,6 +82,23 @@ func (p *printer) printPlan(plan *balance.Plan, view *balancer.View, listMoves b
 		cli.CountOf(replicas, "replica"), cli.FormatBytes(bytes)))
 }
 
+// planObjects returns a JSON object for each move, and then one for each partition that cannot be moved.
+func planObjects(plan *balance.Plan) []cli.Object {
+	var objects []cli.Object
+	for _, m := range plan.Moves {
+		objects = append(objects, cli.Object{
+			"topic": m.ID.Topic, "partition": m.ID.Index, "blocked": false, "reason": m.Reason.String(),
+			"from": m.From, "to": m.To, "bytes_to_copy": int64(len(m.Added())) * m.Size, "hazards": m.Hazards,
+		})
+	}
+	for _, b := range plan.Blocked {
+		objects = append(objects, cli.Object{
+			"topic": b.ID.Topic, "partition": b.ID.Index, "blocked": true, "reason": b.Why,
+		})
+	}
+	return objects
+}
+
 func (p *printer) printBrokers(loads []balance.BrokerLoad) {
 	formatChange := func(before, after any) string {
 		if before == after {
