@@ -28,7 +28,7 @@ var (
 	awaitReadiness = printed("kafka-cluster", "Restart the nodes", "health/ready")
 	listVoters     = printed("kafka-cluster", "Change the voters", "describe --replication")
 
-	addUser           = printed("secure", "Add users", "--add-config")
+	addUser           = printed("secure", "Add users", "--stdin")
 	allowProducer     = printed("secure", "Manage ACLs", "--producer --topic orders- ")
 	allowTransactions = printed("secure", "Manage ACLs", "--transactional-id shop-")
 	allowConsumer     = printed("secure", "Manage ACLs", "--consumer")

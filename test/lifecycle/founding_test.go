@@ -56,7 +56,7 @@ func (o *operator) newSite(name, prefix string, size int, binary string) *site {
 	}
 	s.startAll()
 	for _, user := range []string{shop, till, alice, visitor} {
-		s.admin(addUser.naming(alice, user).set("PASSWORD", s.passwordOf(user)))
+		s.admin(addUser.naming(shop, user).set("PASSWORD", s.passwordOf(user)))
 	}
 	return s
 }
@@ -65,8 +65,8 @@ func (s *site) grantRights() {
 	s.admin(allowTransactions.naming(shop, till))
 	s.admin(allowProducer.naming(shop, till).naming("orders-", payments))
 	s.admin(allowProducer)
-	s.admin(allowConsumer)
-	s.admin(allowConsumer.naming(orders, payments))
+	s.admin(allowConsumer.naming("orders-us", orders))
+	s.admin(allowConsumer.naming("orders-us", payments))
 }
 
 // writeOldPayments writes a record of that age to each partition. A much newer record starts another segment.

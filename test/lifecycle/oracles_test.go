@@ -29,7 +29,7 @@ func TestOracles(t *testing.T) {
 	defer client.Close()
 	admin := kadm.NewClient(client)
 
-	s.admin(allowConsumer.naming(alice, visitor))
+	s.admin(allowConsumer.naming(alice, visitor).naming("orders-us", orders))
 	s.strangers = append(s.strangers, l.oldNode) // Its authority is still trusted.
 	for _, port := range allPorts {
 		l.expect("got in at kafka2:"+port, s.checkStrangers)
