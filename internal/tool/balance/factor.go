@@ -51,7 +51,7 @@ func ChangeFactor(env *cli.Env, o *opt.Options, client *kgo.Client, topics []str
 		exists := func(p balance.Partition) bool { return p.ID.Topic == topic }
 		differs := func(p balance.Partition) bool { return exists(p) && cfg.ChangesFactor(&p) }
 		if !slices.ContainsFunc(view.Partitions, exists) || slices.ContainsFunc(view.Partitions, differs) {
-			return fmt.Errorf("Not all partitions of %s have the new factor. Run the command again to continue", topic)
+			return fmt.Errorf("Not all partitions of %s have the new factor. Remove the cause, and run the command again", topic)
 		}
 		out.printLine(fmt.Sprintf("Topic %s has replication factor %d.", topic, factor))
 	}

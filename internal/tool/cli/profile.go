@@ -53,6 +53,9 @@ func (env *Env) ApplyProfile(s *opt.Spec, o *opt.Options) error {
 	if env.Getenv == nil || len(fileOptions) == 0 || !needsAddress(s, o) || env.LoadClientFile == nil {
 		return nil
 	}
+	if s.IgnoresFileAddress && o.Has(fileOptions...) {
+		return nil
+	}
 	for _, name := range fileOptions {
 		if o.Has(name) {
 			env.TakeAddressFromFile(o, "bootstrap-server", name)

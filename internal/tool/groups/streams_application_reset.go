@@ -48,6 +48,8 @@ func streamsResetSpec() *opt.Spec {
 			{Name: "force", Help: "Remove the group's members first, unless it is a streams group. Use this if the application is stopped but its members' sessions have not yet timed out."},
 			{Name: "dry-run", Help: "Show what would be done, but change nothing."},
 		},
+		// Scripts that name only a file mean localhost, as in Apache's tool, and must not reset another cluster.
+		IgnoresFileAddress: true,
 	}
 }
 

@@ -56,6 +56,8 @@ type Spec struct {
 	Argparse bool
 	// IsLocal, if set, reports whether a command line of a client tool is complete without a cluster.
 	IsLocal func(*Options) bool
+	// IgnoresFileAddress keeps the tool's default address even if the command line's client file has one.
+	IgnoresFileAddress bool
 }
 
 // Options is a parsed command line.
