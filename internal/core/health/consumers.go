@@ -44,6 +44,7 @@ type Position struct {
 	Committed, Start, End int64
 	UnreadBytes           int64 // an estimate; 0 if unknown
 	MayHaveMarkers        bool  // The cluster may have transactions.
+	Mirrored              bool  // The topic is a read-only copy, to which a tool copies offsets too.
 	// Age is that of the next record to consume. It is 0 if there is none, and negative if it is unknown.
 	Age     time.Duration
 	History *CommitHistory // nil for a share group, and if the coordinator does not tell
@@ -89,6 +90,8 @@ func (g *Group) State(p *Position) Name {
 	case p.Age < maxRecordWait:
 		return ""
 	case p.History != nil && p.History.SinceChange < maxStandstill: // It is catching up.
+		return ""
+	case p.Mirrored && !g.HasMembers: // Only the source knows whether its consumers run.
 		return ""
 	case g.HasMembers, g.Standalone && p.History != nil && p.History.Repeated:
 		return ConsumerStuck

@@ -47,13 +47,17 @@ func (k *Collector) observeConsumers(ctx context.Context, c *health.Cluster) {
 type survey struct {
 	cluster   *kafkaquery.Cluster
 	retention map[string]health.Retention // of each topic that the observer sees
+	mirrored  map[string]bool
 	starts    map[kafkaquery.Partition]int64
 	density   map[kafkaquery.Partition]float64 // bytes for each offset, where retention.bytes applies
 	reads     int
 }
 
 func (k *Collector) surveyGroups(ctx context.Context, c *health.Cluster) ([]health.Group, error) {
-	s := &survey{retention: map[string]health.Retention{}}
+	s := &survey{retention: map[string]health.Retention{}, mirrored: map[string]bool{}}
+	for _, m := range c.Mirrors {
+		s.mirrored[m.Topic] = true
+	}
 	for _, t := range c.Topics {
 		s.retention[t.Name] = t.Retention
 	}
@@ -168,6 +172,7 @@ func (s *survey) describe(g *kafkaquery.Group) health.Group {
 			Committed: o.Committed, Start: s.starts[o.Partition], End: o.End,
 			UnreadBytes: int64(s.density[o.Partition] * float64(o.End-o.Committed)),
 			Assigned:    assigned[o.Topic], MayHaveMarkers: mayHaveMarkers, Age: o.Age, History: o.History,
+			Mirrored: s.mirrored[o.Topic],
 		})
 	}
 	return group
