@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/backup"
@@ -27,22 +28,51 @@ func settingsOf(t *backupfile.Topic) mirror.Settings {
 	return mirror.Settings{Known: t.SettingsKnown, Overrides: t.Overrides, Inherited: t.Inherited}
 }
 
+// maxProbedTopics bounds the restored topics whose creation topicDefaults rehearses.
+const maxProbedTopics = 100
+
 // topicDefaults returns the settings that a new topic would inherit on the destination, as far as it tells.
+// It rehearses the creation of a topic. If a rule forbids that one, it tries such as the restore will create.
 func (r *restoreRun) topicDefaults(ctx context.Context) map[string]string {
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.ValidateOnly = true
-	req.Topics = []kmsg.CreateTopicsRequestTopic{
+	probes := []kmsg.CreateTopicsRequestTopic{
 		{Topic: "kalda-restore-" + string(r.manifest.ID), NumPartitions: 1, ReplicationFactor: 1},
 	}
-	defaults := map[string]string{}
-	if resp, err := req.RequestWith(ctx, r.client); err == nil && len(resp.Topics) == 1 {
-		for _, c := range resp.Topics[0].Configs {
+	defaults, breaksRule := r.rehearseCreation(ctx, probes)
+	if !breaksRule {
+		return defaults
+	}
+	probes[0].ReplicationFactor = -1
+	topics := r.pending()
+	for _, t := range topics[:min(len(topics), maxProbedTopics)] {
+		replicas := min(int(r.specOf(t).ReplicationFactor), r.brokers)
+		probes = append(probes, kmsg.CreateTopicsRequestTopic{
+			Topic: t.name, NumPartitions: 1, ReplicationFactor: int16(replicas),
+		})
+	}
+	defaults, _ = r.rehearseCreation(ctx, probes)
+	return defaults
+}
+
+// rehearseCreation returns the settings that the accepted topics would get, and whether a rule refuses any.
+func (r *restoreRun) rehearseCreation(
+	ctx context.Context, topics []kmsg.CreateTopicsRequestTopic,
+) (settings map[string]string, breaksRule bool) {
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.ValidateOnly, req.Topics = true, topics
+	settings = map[string]string{}
+	resp, err := req.RequestWith(ctx, r.client)
+	if err != nil {
+		return settings, false
+	}
+	for _, t := range resp.Topics {
+		breaksRule = breaksRule || t.ErrorCode == kerr.PolicyViolation.Code
+		for _, c := range t.Configs {
 			if c.Value != nil {
-				defaults[c.Name] = *c.Value
+				settings[c.Name] = *c.Value
 			}
 		}
 	}
-	return defaults
+	return settings, breaksRule
 }
 
 // restoredSettings returns a topic's own settings, and those that it inherited if the defaults now differ. A

@@ -55,6 +55,17 @@ func TestRestore_ResumesAfterAKillAtAnyTime(t *testing.T) {
 	})
 }
 
+func TestRestore_InheritsDefaultsUnderTopicRules(t *testing.T) {
+	run(t, func(r *rig) {
+		r.CreateTopic("t", 1, 1, "segment.ms=777777")
+		r.write("t", "a")
+		r.backup()
+		d := r.another("kalda.topic.rules.name.pattern=t")
+		d.restore(backup.RestoreOptions{}, 0)
+		d.equal(d.overrides("t"), r.overrides("t"))
+	})
+}
+
 func TestRestore_ChangesNoTopicWithRecords(t *testing.T) {
 	run(t, func(r *rig) {
 		d := r.another()
