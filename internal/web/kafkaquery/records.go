@@ -60,16 +60,23 @@ func (c *Cluster) ReadRecords(
 // remoteAttempts bounds the fetches that wait for remote storage, each for remote.fetch.max.wait.ms.
 const remoteAttempts = 10
 
-var errRemoteSlow = errors.New("remote storage has not answered in time")
+var (
+	errRemoteSlow    = errors.New("remote storage has not answered in time")
+	errNoRecordsSent = errors.New("the broker has sent no records; remote storage may be slow")
+)
 
 // awaitRemote repeats a fetch of a tiered topic that brings no records although there are some. For other
 // topics such an answer means that compaction has removed them.
 func (c *Cluster) awaitRemote(p Partition, offset int64, fetch func() (fetched, error)) (fetched, error) {
 	for range remoteAttempts {
 		f, err := fetch()
-		if err != nil || len(f.batches) > 0 || offset >= f.highWatermark ||
-			!config.IsTiered(c.Image().Config(meta.ConfigTopic, p.Topic)) {
+		switch {
+		case err != nil || len(f.batches) > 0 || offset >= f.highWatermark:
 			return f, err
+		case c.client != nil: // Its image does not tell which topics are tiered.
+			return fetched{}, errNoRecordsSent
+		case !config.IsTiered(c.Image().Config(meta.ConfigTopic, p.Topic)):
+			return f, nil
 		}
 	}
 	return fetched{}, errRemoteSlow
