@@ -10,6 +10,8 @@ import (
 // verbatim accepts every text. The languages have fuzz targets of their own.
 type verbatim struct{}
 
+func (verbatim) FormerText(subjects.Source) (string, error) { return "", nil }
+
 func (verbatim) Print(s subjects.Source, _ bool) (string, error)          { return s.Text, nil }
 func (verbatim) Structure(s subjects.Source, _ bool) (string, error)      { return s.Text, nil }
 func (verbatim) Violations(subjects.Source) ([]subjects.Violation, error) { return nil, nil }
