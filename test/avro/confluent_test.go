@@ -177,7 +177,7 @@ func (counts tally) compareAcceptance(source schema.Source, theirs acceptance) (
 	switch {
 	case theirs.Refusal != "" && refusal != nil:
 		counts["schemas that both refuse"]++
-		return nil, nil
+		return nil, nil //nolint:nilerr // Both refuse the schema, so they agree.
 	case theirs.NewerAccepts && newerSyntax.MatchString(theirs.Refusal):
 		counts["schemas that 7.5 refuses, but Avro 1.12 and Kalda accept"]++
 		return nil, nil

@@ -99,7 +99,7 @@ func parseOptions(o *opt.Options) (q traffic.Question, top int, err error) {
 	case count == 0, o.Has("json") && !o.Has("top"):
 		return q, math.MaxInt, nil
 	}
-	return q, int(count), nil
+	return q, count, nil
 }
 
 func ask(env *cli.Env, o *opt.Options, q traffic.Question) (answer kafkaquery.Traffic, err error) {

@@ -15,7 +15,7 @@ func TestAWrongPasswordDelaysOnlyItsSender(t *testing.T) {
 	for name, c := range map[string]struct {
 		login      func(i int) (name, password string)
 		unaffected []sender
-		delays     time.Duration // until the last refusal
+		delays     int // until the last refusal
 	}{
 		"an outdated password": {
 			func(int) (string, string) { return "ann", "old" },
@@ -58,7 +58,7 @@ func TestAWrongPasswordDelaysOnlyItsSender(t *testing.T) {
 				}
 			}
 			refused.Wait()
-			if got := time.Since(began); got != c.delays*failureDelay {
+			if got := time.Since(began); got != time.Duration(c.delays)*failureDelay {
 				t.Errorf("%s: the refusals took %v", name, got)
 			}
 		})
