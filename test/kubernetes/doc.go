@@ -9,4 +9,8 @@
 // machines and a default storage class. The scenario dedicated also needs three zones, ReadWriteMany claims,
 // and node ports that this machine can reach. The scenarios previous and previous-zookeeper need the
 // previous release's image in the same repository, with its version as the tag.
+//
+// Helm, the control plane and Docker are real. The kubelet, DNS, Services and volumes are stand-ins. The
+// NetworkPolicy is stored but not enforced. LoadBalancer Services, S3, the Prometheus Operator's objects and
+// Argo CD's annotations are only rendered. With -v, each step prints its longest pause between two writes.
 package kubernetes

@@ -49,9 +49,11 @@ controllers:
     className: ""
 
 # Kafka's cluster id. The default follows from the release's namespace and name, so a reinstall accepts the old claims. Fixed.
+# To use claims under another name or namespace, copy it from their meta.properties.
 clusterId: ""
 
 # More keys for server.properties or zoo.cfg, such as "log.retention.hours: 72". They are visible in the pods' definitions.
+# Helm does not check them: a wrong value stops the first pod, and so the upgrade.
 # For a secret in Kafka's keys, write ${env:NAME} and add that variable to pod.env.
 # The chart shortens Kafka's timeouts. If you set broker.heartbeat.interval.ms, the session's default is 9 s.
 # If the volumes share a busy disk with the images, raise these timeouts, or the container runtime's memlock limit to 128 MiB.
