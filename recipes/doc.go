@@ -17,7 +17,8 @@
 // Give each recipe a path of its own, and put nothing else below it.
 // Its missing parents are created. The last client to use them removes them a few seconds later, or in
 // [Client.Close], unless somebody has set their value or ACL. Those of a configuration, and the topmost that
-// [Config.ACL] protects, always stay. A path has at most 512 bytes, and a value at most 1,000,000.
+// [Config.ACL] protects, always stay. One whose last user has died stays until its path is used again.
+// A path has at most 512 bytes, and a value at most 1,000,000.
 //
 // # Failures
 //

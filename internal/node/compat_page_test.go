@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -33,9 +34,9 @@ func TestCompatPage_SaysWhatIsServed(t *testing.T) {
 	prose, _, _ := strings.Cut(string(text), compatTablesStart)
 	var b strings.Builder
 	b.WriteString(prose)
-	compatTable(&b, "Clients' and brokers' listeners", apache(t, "apis_broker.txt"), rows(n.broker.APITable()))
-	compatTable(&b, "Controllers' listeners", apache(t, "apis_controller.txt"),
-		rows(n.source.(*kraftNode).controllerTable()))
+	brokers := listenerAPIs{apache(t, "apis_broker.txt"), rows(n.broker.APITable())}
+	controllers := listenerAPIs{apache(t, "apis_controller.txt"), rows(n.source.(*kraftNode).controllerTable())}
+	compatTable(&b, brokers, controllers)
 	if *updatePage {
 		if err := os.WriteFile(page, []byte(b.String()), 0o644); err != nil {
 			t.Fatal(err)
@@ -46,7 +47,7 @@ func TestCompatPage_SaysWhatIsServed(t *testing.T) {
 }
 
 // compatTablesStart is where the generated part of the page begins.
-const compatTablesStart = "\n## Clients' and brokers' listeners"
+const compatTablesStart = "\n| key | API | brokers | controllers |\n"
 
 func rows(t *wire.Table) served {
 	out := served{}
@@ -78,26 +79,30 @@ func apache(t *testing.T, name string) served {
 	return out
 }
 
-func compatTable(b *strings.Builder, title string, theirs, ours served) {
-	fmt.Fprintf(b, "\n## %s\n\n| key | API | Apache 4.4.0 | Kalda |\n|---|---|---|---|\n", title)
-	var keys []int16
-	for k := range theirs {
-		keys = append(keys, k)
+// listenerAPIs is what Apache Kafka and Kalda serve on one kind of listener.
+type listenerAPIs struct{ theirs, ours served }
+
+// cell gives Kalda's versions of an API, and Apache's if they differ. It is empty if neither serves the API.
+func (l listenerAPIs) cell(key int16) string {
+	ours, theirs := versionsOf(l.ours, key), versionsOf(l.theirs, key)
+	if ours != theirs {
+		return fmt.Sprintf("%s (Apache: %s)", ours, theirs)
 	}
-	for k := range ours {
-		if _, ok := theirs[k]; !ok {
-			keys = append(keys, k)
-		}
+	if _, ok := l.ours[key]; !ok {
+		return ""
 	}
-	slices.Sort(keys)
-	done := 0
-	for _, k := range keys {
-		if _, ok := ours[k]; ok {
-			done++
-		}
-		fmt.Fprintf(b, "| %d | %s | %s | %s |\n", k, kmsg.NameForKey(k), versionsOf(theirs, k), versionsOf(ours, k))
+	return ours
+}
+
+func compatTable(b *strings.Builder, brokers, controllers listenerAPIs) {
+	all := served{}
+	for _, s := range []served{brokers.theirs, brokers.ours, controllers.theirs, controllers.ours} {
+		maps.Copy(all, s)
 	}
-	fmt.Fprintf(b, "\n%d of %d are served.\n", done, len(keys))
+	b.WriteString(compatTablesStart + "|---|---|---|---|\n")
+	for _, k := range slices.Sorted(maps.Keys(all)) {
+		fmt.Fprintf(b, "| %d | %s | %s | %s |\n", k, kmsg.NameForKey(k), brokers.cell(k), controllers.cell(k))
+	}
 }
 
 func versionsOf(s served, key int16) string {

@@ -20,6 +20,11 @@
 // directory may contain a manifest (manifest.go), a stored membership (members.go), the history that a
 // leader's SNAP or TRUNC replaced (superseded.go), and a copy of a torn tail (recover.go).
 //
+// A start refuses a gap in the logs, misplaced files and unreadable epoch files. It skips a damaged snapshot
+// if an older one and the logs reach its zxid. Without a manifest, as in a folder that only Apache's server
+// has used, nothing shows that the last log of an epoch is missing. With forceSync=no, a power cut can leave
+// a hole in a log, which is refused as damage.
+//
 // One goroutine appends, syncs, rolls and truncates. Snapshots, purges and readers may run concurrently with
 // it.
 package zklog

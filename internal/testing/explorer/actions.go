@@ -5,7 +5,7 @@ type action struct {
 	perform func(*run, Step)
 }
 
-// actions is the language of schedules. docs/dev/testing.md describes each action.
+// actions is the language of schedules. README.md describes each action.
 var actions = map[string]action{
 	"wait":   {"for", func(r *run, s Step) { r.wait(s.Duration("for")) }},
 	"await":  {"event topic for", (*run).awaitEvent},

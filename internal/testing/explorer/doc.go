@@ -14,5 +14,5 @@
 //   - Package search runs many seeds, and removes steps from a schedule while it still fails.
 //
 // A schedule fixes the steps but not the order in which goroutines run, so a failure may need several runs to
-// repeat. See docs/dev/testing.md.
+// repeat. See README.md and docs/dev/testing.md.
 package explorer

@@ -33,7 +33,7 @@ var storageFaults = map[string]func(*generator){
 	"two-pass-copies":  func(g *generator) { g.useCopies(2) },
 }
 
-// optInStorageFaults run only when selected. docs/dev/testing.md says why.
+// optInStorageFaults run only when selected. README.md says why.
 var optInStorageFaults = []string{"bystanders", "header-epochs"}
 
 // cacheFiles are the suffixes of the files that a node can rebuild from the batches.

@@ -12,7 +12,7 @@ import (
 // node has reported in between, so a node cannot excuse itself. Nodes are named by their hosts.
 //
 // It does not know how long a fault has lasted, or who wins an election, and therefore assumes the worst
-// outcome that Apache Kafka's rules allow. docs/dev/testing.md lists what that excuses.
+// outcome that Apache Kafka's rules allow. README.md lists what that excuses.
 type progressModel struct {
 	voters, brokers []string // in ZooKeeper mode, the voters are the ZooKeeper servers
 	zooKeeper, elr  bool

@@ -11,8 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// difference is one accepted way in which the nodes differ. docs/dev/limits/protocol.md gives the
-// reasons.
+// difference is one accepted way in which the nodes differ.
 type difference struct {
 	name   string
 	effect effect
@@ -40,7 +39,10 @@ func differences() []difference {
 		{"which member gets which partition", diverges, choseAnotherAssignment},
 		{"how a reply divides a topic's partitions among entries", replyOnly, dividedTopicDifferently},
 
-		// Deliberate differences.
+		// Deliberate differences. In Kalda a refused request changes nothing, no connection or group waits for
+		// ever, and every subscribed partition is assigned. A reply has a bounded size, and only codes that its
+		// version knows. A second marker could end the next transaction, and a stored batch needs none.
+		// Apache's internal errors are uncaught exceptions.
 		{"a parked request that can no longer succeed is answered", replyOnly, answeredAbandonedRequest},
 		{"a static member may join again with its own member id", diverges, acceptedStaticRejoin},
 		{"a refused JoinGroup does not remove an empty consumer group", divergesLater, keptEmptyGroup},

@@ -1,4 +1,4 @@
-// Package zkcontroller runs server/controller with ZooKeeper as its store.
+// Package zkcontroller runs kafka/controller with ZooKeeper as its store.
 //
 // Every broker stands for election by creating the ephemeral /controller. The winner reads the tree into a
 // metadata image and then works in rounds, on one goroutine:
@@ -11,4 +11,7 @@
 //
 // Brokers hear only of what ZooKeeper holds. After a conflict or a write with an unknown outcome, the
 // controller drops its image and reads the tree again, exactly as a successor would.
+//
+// If somebody deletes /controller_epoch, a state znode or a parent of notifications, it is created again. A
+// topic whose znodes are deleted is no longer served, and its logs stay.
 package zkcontroller

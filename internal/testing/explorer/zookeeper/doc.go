@@ -10,5 +10,5 @@
 //     write became, even if its own reply was lost. From that, history.go checks what reads and watches
 //     showed, and order.go each session's order. expiry.go decides whether a session was allowed to expire.
 //
-// See docs/dev/testing.md.
+// See README.md and docs/dev/testing.md.
 package zookeeper
