@@ -32,8 +32,8 @@ var (
 	allowProducer     = printed("secure", "Manage ACLs", "--producer --topic orders- ")
 	allowTransactions = printed("secure", "Manage ACLs", "--transactional-id shop-")
 	allowConsumer     = printed("secure", "Manage ACLs", "--consumer")
-	createTopic       = printed("daily-tasks", "Create a topic", "--create")
-	setRetention      = printed("daily-tasks", "Change the retention", "--alter")
+	createTopic       = printed("topics-and-groups", "Create a topic", "--create")
+	setRetention      = printed("topics-and-groups", "Change the retention", "--alter")
 
 	balance    = printed("balance", "Fill new brokers", "--execute")
 	planDrain  = printed("balance", "Remove brokers", "--dry-run")

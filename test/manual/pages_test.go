@@ -18,8 +18,8 @@ import (
 )
 
 var shortPages = []string{
-	"tutorial", "init", "daily-tasks", "secure", "zookeeper", "zookeeper-by-hand", "containers", "mirror",
-	"daily",
+	"tutorial", "init", "topics-and-groups", "secure", "zookeeper", "zookeeper-by-hand", "containers",
+	"mirror", "everyday-commands",
 }
 
 func TestPages(t *testing.T) {
