@@ -45,7 +45,8 @@ var kaldaKeys = []Key{
 		Name: "kalda.console.contents", Type: Str, Default: "none", Valid: "one:none,loopback,all",
 		Doc: "Which clients of the web console may see records and znode data, subject to their ACLs. " +
 			"With loopback, only clients on this machine that address the console as localhost may. " +
-			"A server without a configuration file defaults to loopback.",
+			"A server without a configuration file defaults to loopback. " +
+			"Znodes in which Kafka keeps credentials are never shown.",
 	},
 	{
 		Name: "kalda.console.enable", Type: Boolean, Default: "true",
@@ -54,7 +55,8 @@ var kaldaKeys = []Key{
 	{
 		Name: "kalda.console.origins", Type: List, Default: "",
 		Doc: "Further addresses of the web console from which actions are accepted, such as http://kafka1:9404. " +
-			"Those with HTTPS, an IP address or localhost usually need no entry.",
+			"Those with HTTPS, an IP address or localhost usually need no entry. " +
+			"A proxy that changes the Host header and serves plain HTTP needs one.",
 	},
 	{
 		Name: "kalda.console.schema.registry.password", Type: Password, Default: Null,
@@ -150,7 +152,8 @@ var kaldaKeys = []Key{
 		Name: "kalda.max.telemetry.clients", Type: Int, Default: "1000", Valid: "0..",
 		Doc: "Maximum number of clients whose pushed metrics (KIP-714) are kept for /metrics. " +
 			"Beyond that, the clients whose last push is oldest are dropped. " +
-			"With 0, or without kalda.http.listener, clients are not asked for metrics.",
+			"With 0, or without kalda.http.listener, clients are not asked for metrics. " +
+			"Names outside org.apache.kafka get the prefix client_.",
 	},
 	{
 		Name: "kalda.max.telemetry.metrics.per.client", Type: Int, Default: "1000", Valid: "1..",
@@ -166,7 +169,9 @@ var kaldaKeys = []Key{
 		Name: "kalda.metrics.detail", Type: Str, Default: "authorized", Valid: "one:authorized,all,none",
 		Doc: "Which topics, partitions and groups have series at /metrics. " +
 			"With authorized, they are those that the web console would show to the scraping client. " +
-			"With all, every one has series, even without a login.",
+			"With all, every one has series, even without a login. " +
+			"With none, there are only totals, which saves about ten series for each partition, four for " +
+			"each replica and three for each committed offset.",
 	},
 	{
 		Name: "kalda.metrics.topics.in.totals", Type: Boolean, Default: "false",
@@ -265,7 +270,10 @@ var authorizerKeys = []Key{
 	},
 	{
 		Name: "super.users", Type: Str, Default: "",
-		Doc: "Principals that may perform every operation regardless of ACLs, separated by semicolons.",
+		Doc: "Principals that may perform every operation regardless of ACLs, separated by semicolons. " +
+			"A broker that is not among them needs ClusterAction, Create, Describe and Alter on the " +
+			"cluster, Describe on all topics, Write on dead-letter topics, and with tiered storage Read " +
+			"and Write on __remote_log_metadata.",
 	},
 }
 

@@ -27,7 +27,8 @@ var networkKeys = []Key{
 	},
 	{
 		Name: "connections.max.reauth.ms", Type: Long, Default: "0",
-		Doc: "Maximum time after which a SASL client must authenticate again. 0 disables re-authentication.",
+		Doc: "Maximum time after which a SASL client must authenticate again. 0 disables re-authentication. " +
+			"A session also ends when its token expires.",
 	},
 	{
 		Name: "controlled.shutdown.enable", Type: Boolean, Default: "true",
@@ -35,11 +36,14 @@ var networkKeys = []Key{
 	},
 	{
 		Name: "early.start.listeners", Type: List, Default: Null, Valid: "list",
-		Doc: "Listeners that are served before the authorizer has loaded its ACLs. If not set, these are the controller listeners.",
+		Doc: "Listeners that are served before the authorizer has loaded its ACLs. If not set, these are the controller listeners. " +
+			"Until then, only super users are served. Broker listeners always wait.",
 	},
 	{
 		Name: "inter.broker.listener.name", Type: Str, Valid: "word", Default: Null,
-		Doc: "Name of the listener on which brokers connect to each other. It cannot be set together with security.inter.broker.protocol.",
+		Doc: "Name of the listener on which brokers connect to each other. It cannot be set together with security.inter.broker.protocol. " +
+			"A node connects with that listener's TLS and SASL settings. The web console of a node that " +
+			"is only a controller needs them too, unless the brokers have a plaintext listener.",
 	},
 	{
 		Name: "listener.security.protocol.map", Type: Str, Valid: "word",

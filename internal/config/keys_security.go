@@ -21,7 +21,8 @@ var securityKeys = []Key{
 	},
 	{
 		Name: "delegation.token.secret.key", Type: Password, Default: Null,
-		Doc: "Secret with which delegation tokens are signed. It must be the same on every node. If not set, delegation tokens are disabled.",
+		Doc: "Secret with which delegation tokens are signed. It must be the same on every node. If not set, delegation tokens are disabled. " +
+			"A cluster holds at most 50,000 tokens.",
 	},
 	{
 		Name: "principal.builder.class", Type: Class,
@@ -39,7 +40,8 @@ var securityKeys = []Key{
 	},
 	{
 		Name: "sasl.jaas.config", Type: Password, Default: Null, Mode: PerBroker,
-		Doc: "JAAS configuration of one SASL mechanism. Write the key with the prefix listener.name.LISTENER.MECHANISM, in lower case.",
+		Doc: "JAAS configuration of one SASL mechanism. Write the key with the prefix listener.name.LISTENER.MECHANISM, in lower case. " +
+			"Without it, the JAAS file's section LISTENER.KafkaServer applies, or else KafkaServer.",
 	},
 	{
 		Name: "sasl.kerberos.kinit.cmd", Type: Str, Default: "/usr/bin/kinit", Mode: PerBroker,
@@ -54,7 +56,8 @@ var securityKeys = []Key{
 	{
 		Name: "sasl.kerberos.principal.to.local.rules", Type: List, Default: "DEFAULT", Valid: "list",
 		Mode: PerBroker,
-		Doc:  "Rules that map Kerberos principals to short names.",
+		Doc: "Rules that map Kerberos principals to short names. " +
+			"An empty list admits nobody. The key takes a listener's prefix, but not a mechanism's.",
 	},
 	{
 		Name: "sasl.kerberos.service.name", Type: Str, Default: Null, Mode: PerBroker,
@@ -194,7 +197,9 @@ var securityKeys = []Key{
 	},
 	{
 		Name: "sasl.oauthbearer.jwks.endpoint.refresh.ms", Type: Long, Default: "3600000",
-		Doc: "How often the key set (JWKS) that verifies tokens is fetched again.",
+		Doc: "How often the key set (JWKS) that verifies tokens is fetched again. " +
+			"An unknown key id causes a fetch too, at most every 10 s. While the provider is down, the " +
+			"known keys stay valid.",
 	},
 	{
 		Name: "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", Type: Long, Default: "10000",
@@ -206,7 +211,8 @@ var securityKeys = []Key{
 	},
 	{
 		Name: "sasl.oauthbearer.jwks.endpoint.url", Type: Str, Default: Null,
-		Doc: "URL of the key set (JWKS) with which the signatures of tokens are verified.",
+		Doc: "URL of the key set (JWKS) with which the signatures of tokens are verified. " +
+			"For HTTPS, put ssl.* options into the JAAS entry.",
 	},
 	{
 		Name: "sasl.oauthbearer.jwt.retriever.class", Type: Class,
@@ -256,12 +262,16 @@ var securityKeys = []Key{
 	},
 	{
 		Name: "ssl.cipher.suites", Type: List, Default: "", Valid: "list", Mode: PerBroker,
-		Doc: "TLS cipher suites that are enabled. If empty, all secure ones are.",
+		Doc: "TLS cipher suites that are enabled. If empty, all secure ones are. " +
+			"Without TLS_AES_128_GCM_SHA256, connections to other nodes use TLS 1.2 if the list allows " +
+			"that.",
 	},
 	{
 		Name: "ssl.client.auth", Type: Str, Default: "none", Valid: "one:required,requested,none",
 		Mode: PerBroker,
-		Doc:  "Whether a client certificate is required, optional (requested) or not asked for (none).",
+		Doc: "Whether a client certificate is required, optional (requested) or not asked for (none). " +
+			"On a SASL_SSL listener, it counts only with the listener's prefix. A listener that began " +
+			"with required keeps that until a restart.",
 	},
 	{
 		Name: "ssl.enabled.protocols", Type: List, Default: "TLSv1.2,TLSv1.3", Valid: "list",
@@ -294,7 +304,10 @@ var securityKeys = []Key{
 	},
 	{
 		Name: "ssl.keystore.location", Type: Str, Default: Null, Mode: PerBroker,
-		Doc: "File that holds this node's private key and certificate chain.",
+		Doc: "File that holds this node's private key and certificate chain. " +
+			"A relative store is looked for in the working directory, and then beside the configuration " +
+			"file. If you change this key dynamically, keep the store that the file names, because the " +
+			"node starts with it.",
 	},
 	{
 		Name: "ssl.keystore.password", Type: Password, Default: Null, Mode: PerBroker,
@@ -306,7 +319,8 @@ var securityKeys = []Key{
 	},
 	{
 		Name: "ssl.principal.mapping.rules", Type: Str, Default: "DEFAULT",
-		Doc: "Rules that map the distinguished name in a client certificate to a principal name.",
+		Doc: "Rules that map the distinguished name in a client certificate to a principal name. " +
+			"They use Java's regular expressions. An empty list admits nobody.",
 	},
 	{
 		Name: "ssl.protocol", Type: Str, Default: "TLSv1.3", Mode: PerBroker,

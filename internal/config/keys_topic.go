@@ -35,7 +35,9 @@ var topicKeys = []Key{
 	},
 	{
 		Name: "errors.deadletterqueue.group.enable", Type: Boolean, Default: "false",
-		Doc: "Whether share groups may use this topic as their dead-letter topic.",
+		Doc: "Whether share groups may use this topic as their dead-letter topic. " +
+			"Brokers write with their own rights, so anyone with AlterConfigs on a share group can send " +
+			"its failed records here.",
 	},
 	{
 		Name: "file.delete.delay.ms", Type: Long, Default: "60000", Valid: "0..",

@@ -202,7 +202,8 @@ func keytoolCases(name, kind, flags string) (cases []storeCase) {
 	}
 	renewed := add("one key with two certificates", keys, key("b", "ec", "ec.chain"), key("a", "renewed", "renewed.chain"))
 	if flags == legacy {
-		cases = slices.DeleteFunc(cases, func(c storeCase) bool { return c.name == renewed.name }) // see docs/dev/limits/security.md
+		// A legacy store does not reveal its certificates' aliases: see certs.decryptLegacyCertificates.
+		cases = slices.DeleteFunc(cases, func(c storeCase) bool { return c.name == renewed.name })
 	}
 	return cases
 }

@@ -38,12 +38,13 @@ A key that the file does not set can be set with
 ` + "`-Dzookeeper.<key>=<value>` in `SERVER_JVMFLAGS` or `JVMFLAGS`" + `. A few of these system properties have
 no ` + "`zookeeper.`" + ` prefix, such as ` + "`-Djute.maxbuffer`" + `. Kalda also reads those from the file,
 although Apache ZooKeeper does not. Flags that only configure the JVM are ignored.
+Apache ZooKeeper ignores the prefix "zookeeper." in the file, and flags for keys such as tickTime.
+Kalda applies both with a warning, unless the setting can widen access or weaken durability.
 
 An unknown key causes a warning that suggests the nearest known name. An invalid value is an error that names
 the file, the line, the key, the value and the reason. If Apache ZooKeeper would start with that value, Kalda
 logs a warning instead, and uses the valid value that behaves the same.
-[Input files](command-line.md#input-files) has
-those rules, and describes encodings, comments and java.env.
+[Input files](command-line.md#input-files) describes encodings and comments.
 
 The lines ` + "`server.N`, `group.N` and `weight.N`" + ` define the ensemble. ` + "`superUser.N`" + ` and
 ` + "`authProvider.N`" + ` may be set for any N.

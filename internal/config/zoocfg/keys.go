@@ -88,7 +88,9 @@ var basicKeys = []schema.Key{
 	{
 		Name: "secureClientPort", Type: schema.Int, Default: schema.Null,
 		Valid: "0..65535",
-		Doc:   "Port on which the server accepts clients with TLS.",
+		Doc: "Port on which the server accepts clients with TLS. " +
+			"Unlike Apache ZooKeeper 3.9.5, Kalda accepts TLS 1.2 there unless ssl.enabledProtocols " +
+			"excludes it.",
 	},
 	{
 		Name: "secureClientPortAddress", Type: schema.Str, Default: schema.Null,

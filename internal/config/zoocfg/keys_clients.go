@@ -145,7 +145,8 @@ var clientKeys = []schema.Key{
 	},
 	{
 		Name: "nio.sessionlessCnxnTimeout", Type: schema.Int, Default: "10000", Valid: "1..",
-		Doc: "A connection is closed if it has not established a session after this many milliseconds.",
+		Doc: "A connection is closed if it has not established a session after this many milliseconds. " +
+			"Where a login is required, the same limit applies to it.",
 	},
 	{
 		Name: "nio.shutdownTimeout", Type: schema.Long, Default: "5000", Status: schema.Inapplicable,

@@ -13,7 +13,9 @@ var securityKeys = []schema.Key{
 	},
 	{
 		Name: "DigestAuthenticationProvider.enabled", Type: schema.Boolean, Default: "true",
-		Doc: "Whether clients may authenticate with the digest scheme.",
+		Doc: "Whether clients may authenticate with the digest scheme. " +
+			"Kalda hashes credentials as they were sent, and Apache ZooKeeper in its JVM's charset. " +
+			"Before a migration, change those outside ASCII unless both are UTF-8.",
 	},
 	{
 		Name: "DigestAuthenticationProvider.superDigest", Type: schema.Password, Default: schema.Null,
@@ -37,7 +39,8 @@ var securityKeys = []schema.Key{
 	},
 	{
 		Name: "audit.enable", Type: schema.Boolean, Default: "false",
-		Doc: "Whether each write by a client of this server is logged, with its user, address and result.",
+		Doc: "Whether each write by a client of this server is logged, with its user, address and result. " +
+			"Starts, stops and the removal of expired ephemeral nodes are not logged.",
 	},
 	{
 		Name: "audit.impl.class", Type: schema.Str, Default: schema.Null, Status: schema.Inapplicable,
@@ -102,7 +105,8 @@ var securityKeys = []schema.Key{
 	},
 	{
 		Name: "superUser", Type: schema.Str, Default: schema.Null,
-		Doc: "SASL user to whom ACLs do not apply. Use superUser.1, superUser.2 and so on for further users.",
+		Doc: "SASL user to whom ACLs do not apply. Use superUser.1, superUser.2 and so on for further users. " +
+			"The SASL user super matches every sasl entry of an ACL.",
 	},
 }
 

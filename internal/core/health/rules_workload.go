@@ -10,6 +10,8 @@ import (
 )
 
 // checkWorkload reports the transactions, groups and reassignments that do not advance on a broker.
+// A transaction's age counts from when the present leader first saw it. A move is not stuck while another
+// from the same leader advances.
 func (e *evaluation) checkWorkload(id meta.NodeID, r *Report) {
 	node := e.subject(id)
 	if len(r.Transactions) > 0 {

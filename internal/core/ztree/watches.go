@@ -317,7 +317,7 @@ func (w *Watches) addRecursiveWatchers(path string, from int) {
 
 // Restore implements setWatches for a client that has reconnected. It returns, in order, the events that the
 // client has missed, except those for znodes that it may not read. It registers the watches that have not
-// fired.
+// fired. Apache ZooKeeper 3.9.5 checks no ACL here, which lets anyone learn whether a znode has changed.
 func (w *Watches) Restore(id WatcherID, v *View, r *jute.SetWatches, ids []jute.ID) []jute.WatcherEvent {
 	var out []jute.WatcherEvent
 	addEvent := func(e jute.EventType, path string, n *node) {

@@ -13,6 +13,8 @@ import (
 )
 
 // Phase is a part of a request's time. Queue, Local and Remote add up to the total time.
+// Unlike in Apache Kafka, the second read of a Fetch that has waited counts as Remote. Of several immediate
+// replies that share a write, only one has its sending timed.
 type Phase int
 
 // The phases, as in Apache Kafka's RequestMetrics.

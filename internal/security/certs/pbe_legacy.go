@@ -37,7 +37,8 @@ func decryptLegacyKey(info *element, password string) (any, error) {
 }
 
 // decryptLegacyCertificates returns the certificates of an encrypted safe. The library does not return their
-// attributes. It reveals only whether all, none or some of them are marked as trusted.
+// attributes. It reveals only whether all, none or some of them are marked as trusted. Without the aliases,
+// a key that has two certificates is always presented with the first.
 func decryptLegacyCertificates(safe, algorithm *element, password string) (bags []bag, err error) {
 	file, err := wrapInPKCS12(algorithm, password, safe.der())
 	if err != nil {

@@ -3,6 +3,9 @@
 //
 // Syntax errors give a line and what was expected there. They never quote the input, because after a
 // misplaced quote any token may be part of a password.
+//
+// A byte of a file that is not UTF-8 is read as Latin-1. Java replaces it by U+FFFD, so that it no longer
+// counts in a password.
 package jaas
 
 import (

@@ -203,7 +203,8 @@ func (t *translator) backReference(number string) string {
 }
 
 // foldsASCII reports whether only ASCII letters match in either case, as with (?i) alone. The engine's own
-// flag would also let the Kelvin sign match "k".
+// flag would also let the Kelvin sign match "k". With (?iu) the engine's folding applies, which differs from
+// Java's for that sign, the long s, and the dotted and dotless i.
 func (t *translator) foldsASCII() bool {
 	return strings.Contains(t.flags, "i") && !strings.ContainsAny(t.flags, "uU")
 }

@@ -17,6 +17,7 @@ import (
 func (e *environment) getenv(name string) string { return e.vars[name] }
 
 // placeFor returns where to write a generated file: at usual if possible, and else in the scratch folder.
+// In the second case, scripts and KAFKA_OPTS that name the usual path do not find the file.
 func (e *environment) placeFor(usual string) (string, error) {
 	if scratch.IsWritable(filepath.Dir(usual)) {
 		return usual, nil

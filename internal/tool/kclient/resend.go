@@ -16,6 +16,9 @@ import (
 // records for that topic, so the Sender sends them once more, with a new client. Purging the topic from the
 // old client is not enough: the sequence numbers would restart under the same producer id, and the broker
 // would drop new batches as duplicates.
+//
+// The new client has a new producer id, so a resent record can be stored twice. That needs a record in flight
+// during the recreation in ZooKeeper mode, or a cut-off broker that still reports the former topic.
 
 // rejectedRecords holds the records that were sent to a topic id that no longer exists, until they are
 // resent. They still count toward buffer.memory.

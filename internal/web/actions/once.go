@@ -39,7 +39,7 @@ type receipt struct {
 
 // Once runs act for a parsed form, unless the user has already submitted just this form. A reload or a
 // double click gets the first result again, even if that was an error, because a write that has timed out may
-// have succeeded.
+// have succeeded. Nodes do not share receipts, so another node behind a load balancer would act again.
 func (g *Guard) Once(r *http.Request, user *access.User, act func() (Outcome, error)) (Outcome, error) {
 	if r.PostForm.Get(NonceField) == "" {
 		return Outcome{}, invalid("The form lacks the field %s.", NonceField)

@@ -7,4 +7,8 @@
 // Nodes are asked in parallel, and every call has a timeout. A healthy broker gets two requests. If there
 // are mirrors, one broker is also asked for their status. The survey of the groups costs more, and
 // consumers.go bounds it.
+//
+// A collector sees the cluster through one listener. Nodes test only the inter-broker addresses, and to the
+// doctor a broker that lacks the bootstrap server's listener is down. In ZooKeeper mode nothing shows whether
+// a registered broker runs, so one that refuses connections counts as unresponsive.
 package healthquery

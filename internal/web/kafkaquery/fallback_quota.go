@@ -11,6 +11,7 @@ import (
 )
 
 // fetchQuota applies consumer_byte_rate to what users fetch from one broker through the fallback.
+// These bytes count apart from the user's other clients, and request_percentage does not apply.
 type fetchQuota struct {
 	cfg *Config
 
