@@ -31,7 +31,10 @@ var groupKeys = []Key{
 	{
 		Name: "errors.deadletterqueue.topic.name", Type: Str, Default: "",
 		Synonyms: []Synonym{{"errors.deadletterqueue.topic.name", 1}},
-		Doc:      "Dead-letter topic to which the share group writes its failed records. If empty, the group has none.",
+		Doc: "Dead-letter topic to which the share group writes its failed records. If empty, the group has none. " +
+			"A dead letter can appear twice, and lacks the key and value if they are too large or were deleted. " +
+			"Do not compact the topic, or letters are dropped. " +
+			"A long outage of the topic pauses the group, unless this key is removed.",
 	},
 	{
 		Name: "share.assignment.interval.ms", Type: Int, Default: "1000", Valid: "0..",

@@ -126,7 +126,8 @@ var kaldaKeys = []Key{
 	{
 		Name: "kalda.log.journal.bytes", Type: Long, Default: "134217728", Valid: "0..",
 		Doc: "Maximum size of the journal in each log directory, through which topics that sync every record share one sync. " +
-			"It takes at most 1/32 of the file system. With 0, each partition is synced on its own.",
+			"It takes at most 1/32 of the file system. With 0, each partition is synced on its own. " +
+			"Deleted records stay in the journal until they are overwritten or the node stops.",
 	},
 	{
 		Name: "kalda.log.level", Type: Str, Default: "INFO", Valid: "anycase:TRACE,DEBUG,INFO,WARN,ERROR",
@@ -163,7 +164,8 @@ var kaldaKeys = []Key{
 		Name: "kalda.memory.limit", Type: Long, Default: "-1", Valid: "-1..",
 		Doc: "Memory limit of the process, in bytes. Buffers and caches are lowered to their shares of it, whatever their own keys say. " +
 			"The container's limit applies if it is lower. " +
-			"-1 uses GOMEMLIMIT or the container's limit, if there is one. 0 means no limit.",
+			"-1 uses GOMEMLIMIT or the container's limit, if there is one. 0 means no limit. " +
+			"A limit that only the container's pod has is not seen.",
 	},
 	{
 		Name: "kalda.metrics.detail", Type: Str, Default: "authorized", Valid: "one:authorized,all,none",
@@ -180,7 +182,8 @@ var kaldaKeys = []Key{
 	},
 	{
 		Name: "kalda.reachability.timeout.ms", Type: Long, Default: "60000", Valid: "-1..",
-		Doc: "How long /health/ready waits after a start until the other nodes can reach this one. With -1, it waits for as long as none can. With 0, a leader that no follower reaches also never hands over.",
+		Doc: "How long /health/ready waits after a start until the other nodes can reach this one. With -1, it waits for as long as none can. With 0, a leader that no follower reaches also never hands over. " +
+			"Use 0 behind a load balancer that routes only to ready nodes.",
 	},
 	{
 		Name: "kalda.remote.cache.bytes", Type: Long, Default: "33554432", Valid: "4194304..",
@@ -197,13 +200,15 @@ var kaldaKeys = []Key{
 	},
 	{
 		Name: "kalda.remote.storage.s3.credentials.file", Type: Str, Default: "",
-		Doc: "File with credentials for S3, in the format of AWS's credentials file. It is read again every 10 seconds.",
+		Doc: "File with credentials for S3, in the format of AWS's credentials file. It is read again every 10 seconds. " +
+			"AWS_PROFILE selects the profile.",
 	},
 	{
 		Name: "kalda.remote.storage.s3.credentials.source", Type: Str, Default: Null,
 		Valid: "one:static,file,environment,anonymous,web-identity,container,instance",
 		Doc: "Source of the credentials for S3. " +
-			"If not set, the first of these that is configured is used: static credentials, the credentials file, the environment.",
+			"If not set, the first of these that is configured is used: static credentials, the credentials file, the environment. " +
+			"The sources of an IAM role (web-identity, container, instance) are tested only against mocks.",
 	},
 	{
 		Name: "kalda.remote.storage.s3.endpoint", Type: Str, Valid: "word", Default: "",

@@ -39,7 +39,8 @@ var kraftKeys = []Key{
 	},
 	{
 		Name: "controller.quorum.bootstrap.servers", Type: List, Default: "", Valid: "list",
-		Doc: "Controllers through which a node finds the leader of the quorum, as host:port pairs.",
+		Doc: "Controllers through which a node finds the leader of the quorum, as host:port pairs. " +
+			"One name may stand for all of them.",
 	},
 	{
 		Name: "controller.quorum.election.backoff.max.ms", Type: Int, Default: "1000", Valid: "0..",

@@ -30,7 +30,9 @@ var logKeys = []Key{
 	},
 	{
 		Name: "cordoned.log.dirs", Type: List, Default: "", Valid: "path", Mode: PerBroker,
-		Doc: "Log directories in which no new partitions are placed. * selects all directories.",
+		Doc: "Log directories in which no new partitions are placed. * selects all directories. " +
+			"No reassignment may then name the broker. " +
+			"A move off a cordoned directory cannot be cancelled until the cordon is lifted.",
 	},
 	{
 		Name: "create.topic.policy.class.name", Type: Class, Default: Null, Status: Unimplemented,
@@ -39,7 +41,8 @@ var logKeys = []Key{
 	},
 	{
 		Name: "default.replication.factor", Type: Int, Default: "1",
-		Doc: "Replication factor of a topic that is created without one.",
+		Doc: "Replication factor of a topic that is created without one. " +
+			"In KRaft mode, a broker's value applies only to automatically created topics.",
 	},
 	{
 		Name: "delete.topic.enable", Type: Boolean, Default: "true",
@@ -109,7 +112,8 @@ var logKeys = []Key{
 	},
 	{
 		Name: "log.dirs", Type: List, Default: Null, Valid: "path+",
-		Doc: "Comma-separated list of the directories that hold the logs of partitions.",
+		Doc: "Comma-separated list of the directories that hold the logs of partitions. " +
+			"A new partition goes to the one with the fewest partitions.",
 	},
 	{
 		Name: "log.flush.interval.messages", Type: Long, Default: "9223372036854775807", Valid: "1..",
@@ -241,7 +245,8 @@ var logKeys = []Key{
 	},
 	{
 		Name: "num.partitions", Type: Int, Default: "1", Valid: "1..",
-		Doc: "Number of partitions of a topic that is created without a partition count.",
+		Doc: "Number of partitions of a topic that is created without a partition count. " +
+			"In KRaft mode, a broker's value applies only to automatically created topics.",
 	},
 	{
 		Name: "num.recovery.threads.per.data.dir", Type: Int, Default: "2", Valid: "1..",

@@ -64,7 +64,8 @@ var networkKeys = []Key{
 	{
 		Name: "max.connections", Type: Int, Default: "2147483647", Valid: "0..", Mode: ClusterWide,
 		Doc: "Maximum number of open connections to the broker. The limit on open files (ulimit -n) and kalda.memory.limit may lower it. " +
-			"With a listener prefix, the key limits the connections of that listener.",
+			"With a listener prefix, the key limits the connections of that listener. " +
+			"At the limit, a connection to the inter-broker or a controller listener replaces a client's.",
 	},
 	{
 		Name: "max.connections.per.ip", Type: Int, Default: "2147483647", Valid: "0..", Mode: ClusterWide,

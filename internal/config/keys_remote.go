@@ -47,7 +47,8 @@ var remoteKeys = []Key{
 	{
 		Name: "remote.log.manager.fetch.max.bytes.per.second", Type: Long, Default: "9223372036854775807",
 		Valid: "1..", Mode: ClusterWide,
-		Doc: "Maximum rate at which the broker reads from remote storage.",
+		Doc: "Maximum rate at which the broker reads from remote storage. " +
+			"Indexes and read-ahead count, and cached records do not.",
 	},
 	{
 		Name: "remote.log.manager.fetch.quota.window.num", Type: Int, Default: "11", Valid: "1..",
@@ -104,7 +105,8 @@ var remoteKeys = []Key{
 	{
 		Name: "remote.log.metadata.manager.impl.prefix", Type: Str, Default: "rlmm.config.",
 		Valid: "nonempty",
-		Doc:   "Prefix of the keys that configure the topic __remote_log_metadata.",
+		Doc: "Prefix of the keys that configure the topic __remote_log_metadata. " +
+			"They are remote.log.metadata.topic.num.partitions, .replication.factor and .min.isr.",
 	},
 	{
 		Name: "remote.log.metadata.manager.listener.name", Type: Str, Default: Null, Valid: "nonempty",

@@ -83,7 +83,8 @@ var topicKeys = []Key{
 	{
 		Name: "local.retention.ms", Type: Long, Default: "-2", Valid: "-2..",
 		Synonyms: []Synonym{{"log.local.retention.ms", 1}},
-		Doc:      "How long a segment of a tiered partition is kept on the local disk. -2 uses retention.ms.",
+		Doc: "How long a segment of a tiered partition is kept on the local disk. -2 uses retention.ms. " +
+			"It counts from the segment's largest timestamp, even if that is in the future.",
 	},
 	{
 		Name: "max.compaction.lag.ms", Type: Long, Default: "9223372036854775807", Valid: "1..",
@@ -171,7 +172,8 @@ var topicKeys = []Key{
 			{"log.retention.minutes", 60000},
 			{"log.retention.hours", 3600000},
 		},
-		Doc: "How long a segment is kept before retention deletes it. -1 means no limit.",
+		Doc: "How long a segment is kept before retention deletes it. -1 means no limit. " +
+			"It counts from the segment's largest timestamp, also for records that have none.",
 	},
 	{
 		Name: "segment.bytes", Type: Int, Default: "1073741824", Valid: "1048576..",

@@ -12,6 +12,9 @@ import (
 // a hung append holds. Two rules cover them all. The broker stops serving a partition that has another leader
 // without waiting for the applier. And it lets its session expire, as it does for a stalled metadata disk,
 // so that its other partitions get leaders that can change their ISRs.
+//
+// A stall still holds up a coordinator whose own append hangs, the markers that are queued behind a hung one,
+// the source directory of a move in its last step, and a clean stop.
 
 // applyGrace is how long the applier gets to end a leadership itself. That is preferable, because the broker
 // can then tell clients the new leader.

@@ -10,4 +10,8 @@
 // Only the iterator that Machine.Snapshot returns runs on another goroutine, so it must read immutable state.
 //
 // Damage that a leader finds while it runs is handled in serve.go, and damage at a start in repair_plan.go.
+//
+// A slow disk still delays a voter in three places. An election takes about twelve syncs in a row. A voter is
+// silent while it truncates its log or installs a snapshot. And the loop itself reads old records for a
+// follower that is far behind.
 package quorum

@@ -87,6 +87,8 @@ func (p *Partition) isLost(b *Broker) bool {
 
 // copyHazards returns the harm that a new replica can do while it is copied. Only a drain, a rebuild or a new
 // factor is worth it. Kalda's nodes prevent both hazards, but the admin protocol does not tell what they run.
+//
+// An unclean default goes unnoticed if it is only in the file of a stopped node or a standby controller.
 func (p *Partition) copyHazards() (hazards []string) {
 	const where = " (on Apache Kafka, or Kalda before 0.5.0)"
 	if p.Unclean {

@@ -42,6 +42,8 @@ func (s Side) keyPrefix() string {
 // A list that is "*" takes no marks. Its moves are ours only for the Executor that started them.
 //
 // These are the numbers of the commands. A Loop has others, so that neither takes over the other's work.
+//
+// Lists are edited by entry, so a topic keeps both keys with empty values afterwards. They throttle nothing.
 type marks struct {
 	entry, move, end int // what is added to a partition's index; end is above all such sums
 	rate             int64

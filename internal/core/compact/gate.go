@@ -12,6 +12,10 @@ import "github.com/kalda/kalda/internal/format/batch"
 // its copy from another leader.
 //
 // A Gate serves one round. A nil Gate keeps nothing.
+//
+// A replica that cannot report its progress counts with its log end while it is in sync. That applies to
+// Apache's brokers, and to those without a cleaner. Superseded values are removed regardless, so after an
+// unclean election that loses a key's newer value, a replica may lack the key.
 type Gate struct {
 	// Cleaned is the offset up to which this replica was compacted before the round.
 	Cleaned batch.Offset

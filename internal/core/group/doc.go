@@ -75,4 +75,10 @@
 // Invariants:
 //   - A task is active on one member at most, counting members that have yet to revoke it.
 //   - No two members of one Kafka Streams process have the same task, in any role.
+//
+// # Failover
+//
+// As in Apache Kafka, the log holds only a classic group's last completed generation, and its selected
+// assignor. After a failover, a static member that has restarted since is fenced, and a new member must offer
+// that assignor. A coordinator that was replaced without knowing it still serves its old offsets.
 package group

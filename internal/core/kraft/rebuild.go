@@ -15,6 +15,8 @@ import (
 // RebuildEpochGap is the minimum distance between a Takeover's epoch and the epochs of all known logs. The
 // gap ensures that no election of the old quorum has used the Takeover's epoch. It also lets a follower
 // recognize a rebuild, because elections never raise the epoch that much.
+//
+// A node that has missed that many ordinary elections takes them for a rebuild, and needs --join too.
 const RebuildEpochGap Epoch = 1_000_000
 
 // takeoverBatchBytes keeps the batches of a Takeover within one fetch.

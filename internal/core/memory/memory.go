@@ -1,7 +1,9 @@
 // Package memory divides a server's memory limit among its buffers and caches.
 //
 // A share only lowers a size: a setting or a default that fits is kept, and without a limit nothing changes.
-// docs/dev/limits/overload.md says what happens when each share is used up.
+// When a share is used up, its users wait or work in smaller pieces. Only znodes and new watches are refused,
+// with QUOTAEXCEEDED. Kafka's metadata, the state of partitions, producers and groups, and a stored ZooKeeper
+// tree are loaded whatever their size.
 package memory
 
 import "math"

@@ -155,6 +155,9 @@ func (p *Planner) moveMinISRToClusterLevel(o *planOutput) {
 // clearOutdatedELR drops the eligible and last known leaders that are left from an earlier time with the
 // feature. Nothing has kept them current since, so they may lack committed records. A partition with an empty
 // ISR has been offline all that time, and keeps its candidates.
+//
+// A partition that is offline when the feature is turned off loses its candidates, and waits for its last
+// leader.
 func (p *Planner) clearOutdatedELR(o *planOutput) {
 	hasCandidates := func(part *Partition) bool { return len(part.ELR)+len(part.LastKnownELR) > 0 }
 	for t := range p.Image.Topics() {

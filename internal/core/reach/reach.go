@@ -5,6 +5,8 @@
 // led. Only a peer can tell, so the server asks each one to call it back.
 //
 // The wait has a timeout, because a Service or a load balancer may route to the server only once it is ready.
+//
+// Clients are not asked, and a peer with several name servers may still get an old answer from another one.
 package reach
 
 import (

@@ -81,6 +81,16 @@ type Aborted struct {
 }
 
 // Producers is the producer state of one partition (KIP-98).
+//
+// These corners are as in Apache Kafka:
+//
+//   - Compaction and snapshots keep only a producer's last batch.
+//   - New records that reuse the sequences of a remembered batch are acknowledged and dropped. A faulty
+//     client causes that, and so does an epoch that is given out again after __transaction_state has lost
+//     records.
+//   - A replica that starts at its leader's log start knows only the batches that it copies. As the leader,
+//     it accepts the retry of a deleted batch again. If a transaction's batches were all deleted, it expects
+//     sequence 0, and answers the producer's next batch with OUT_OF_ORDER_SEQUENCE_NUMBER.
 type Producers struct {
 	max      int // the limit on the number of producers, or 0 for none
 	byID     map[int64]*producer

@@ -43,6 +43,15 @@ const minRecoveryWait = 10 * time.Second
 // Unlike in Raft, the log with the latest epoch need not be complete: a Kafka leader commits records of older
 // epochs without writing one of its own (figure 8 of the Raft paper). Nor does a high watermark always prove
 // that records belong to the committed log, since an unclean election replaces that log: see outranked.
+//
+// These cases are beyond the argument:
+//
+//   - A replica that has been down since an unclean election takes the lost records for committed. They
+//     return if no source has a later record, or if an operator's election ends the dispute. If that replica
+//     has no records and no epoch, its log start can hide newer records.
+//   - A source that has compacted the missing range and ends in an earlier epoch looks like a dispute.
+//   - A source's own retention spreads if it cannot report ExpiredLocallyTag, as Apache's brokers cannot.
+//   - A reassignment can remove the only complete replica before the controller knows of the recovery.
 type Recovery struct {
 	doubt Doubt
 	// outsider is set if the replica was not a candidate, so that the invariant does not hold to begin with.

@@ -21,6 +21,9 @@ const (
 // RetrySearch locates in the log the original of a retry that is older than its producer's remembered
 // batches. The caller reads the ranges that NextRange names, from the newest to the oldest, and passes their
 // batch headers to Add. A search does not refer to the producer state, which may change meanwhile.
+//
+// A search misses a batch that compaction or retention has removed, or that a damaged header hides. The retry
+// then gets OUT_OF_ORDER_SEQUENCE_NUMBER, as in Apache Kafka, and the Java client may store it twice.
 type RetrySearch struct {
 	retry       batch.View
 	first, last batch.Offset // the possible base offsets of the original, without the ranges that were named

@@ -14,4 +14,9 @@
 //     its offset. The whole start is refused only if the cause is a missing directory or the metadata.
 //
 // The terms of package seglog apply.
+//
+// Some losses leave no trace in Kafka's files: a compacted log's middle segment with all its indexes, records
+// that no checkpoint or snapshot had covered before a crash, and log-start-offset-checkpoint. Without that
+// checkpoint, deleted records are readable until their segment goes. A mirror's copy of thinned batches
+// counts as compacted too.
 package startup

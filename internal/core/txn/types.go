@@ -81,6 +81,9 @@ type Split struct {
 
 // Init is an InitProducerId request. It asks for a producer id and epoch, and fences the previous owner of
 // the transactional id.
+//
+// As in Apache Kafka, a fenced producer that starts over aborts its successor's transaction. And if the
+// answer to an epoch bump is lost while the coordinator changes, the retry gets PRODUCER_FENCED.
 type Init struct {
 	ID         string
 	Timeout    time.Duration

@@ -16,6 +16,9 @@
 // The data of earlier turns remains after the last record, and a client may have chosen it to look like a
 // record. So the checksums start from a random salt, which is in the names of the files:
 // .kalda_journal.0.SALT and .kalda_journal.1.SALT.
+//
+// Damage to a file's last record looks like a torn write, and a torn write at the start of a reused file can
+// look like damage. Nothing notices a file that is replaced by a copy while it is in use.
 package journal
 
 import (

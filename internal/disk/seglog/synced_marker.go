@@ -17,6 +17,10 @@ import (
 // created after a kill of a run without the option, whose writes may still be unsynced. It is removed by a
 // startup without the option, by a clean shutdown, and when the disk proves faulty. Its absence is always
 // safe.
+//
+// Its presence is wrong after a loss that leaves no sign: a restored copy, files removed after the power
+// loss, a disk that ignores syncs, or another broker's run in between. Where the other replicas disagree, the
+// owner may then choose records that were never committed. So the manual's restore deletes the file.
 
 // LastRunSyncedAllLogs reports whether the last run had DirOptions.SyncsAllLogs, did not stop cleanly, and
 // left no sign that the disk has lost synced writes.

@@ -83,6 +83,9 @@ func (l *Log) revokeOutdatedSwap(names []string) error {
 
 // swapRange returns the offsets [lo, hi) that the committed .swap files span. swaps are their names, and keep
 // those of the folder's other files.
+//
+// The files are trusted, as in Apache Kafka. If damage has raised the last base offset, but not past the
+// active segment, the segments in between are deleted. That takes a crash during the swap as well.
 func (l *Log) swapRange(keep, swaps []string) (lo, hi batch.Offset, _ error) {
 	lo, hi = math.MaxInt64, -1
 	for _, name := range swaps {

@@ -16,4 +16,9 @@
 // A lowered base offset breaks the second condition. A raised one leaves a gap, and breaks the second or the
 // third. A scan thus stops before the damaged entry, and no reader has to take an entry back. Only a batch
 // that damage has moved within a real gap goes unnoticed.
+//
+// Some damage looks like another kind. A batch that the disk has overwritten with a whole batch of the same
+// size looks like a damaged base offset. A damaged length that ends where a later batch ends hides the
+// batches in between, until its checksum is verified. A raised base offset of the last batch looks like a
+// gap.
 package segscan

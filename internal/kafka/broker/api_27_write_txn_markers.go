@@ -13,6 +13,8 @@ import (
 
 // serveWriteTxnMarkers serves coordinators on other nodes, and administrators who abort a hanging
 // transaction.
+//
+// An administrator's abort of a live transaction affects this partition alone, and the commit still succeeds.
 func (b *Broker) serveWriteTxnMarkers(r *wire.Request, req *kmsg.WriteTxnMarkersRequest) {
 	client := b.permissions(r)
 	denied := kerr.None

@@ -10,6 +10,9 @@
 // A firewall or a proxy can refuse connections too. So the controller also asks Inbound whether the broker's
 // own connections have ended. A proxy in front of both sides ends those too, and so a refusal is not reported
 // while the controller's own advertised address refuses as well.
+//
+// A sidecar proxy that carries all connections of one broker cannot be told from that broker's process. Its
+// restart fences the broker until the next heartbeat, which loses nothing.
 package liveness
 
 import (

@@ -12,4 +12,8 @@
 // omissions.go finds what is selected and not being copied.
 //
 // All lasting state is on the destination, so a process can be killed at any time, and several can run.
+//
+// If the journal is deleted, stops and promotions are forgotten. A restarted mirror takes the copies for
+// first ones, so it can miss a tombstone. The same can happen after an unclean election of a very stale
+// replica on the destination, because the guard against compaction then takes the age of the lost tail.
 package mirror

@@ -16,6 +16,9 @@ import (
 // This file double-checks the decisions that are final for a client or a coordinator: that a batch is a
 // duplicate, that a batch or marker is refused, and that a transaction needs no verification by its
 // coordinator. All callers hold mu.
+//
+// Until the repair, a damaged producer id or sequence can still let a batch be stored twice. If the damaged
+// batch is deleted first, the wrong state stays on this replica, and a new batch may pass for a duplicate.
 
 // replayedHoles verifies the batch at offset o, if it was replayed, and returns the holes that may have
 // affected the producer state.

@@ -13,4 +13,8 @@
 //
 // Lock order: a partition's mutex, then Tier.mu or catalog.mu. Neither of the latter two is held during a
 // call to a partition.
+//
+// A broker that first learns of a topic's tiering at its start may report too low a log start until it has
+// listed the store. A disk that is full of active segments has no room to roll one for its copy. An upload
+// that takes effect long after its copy was deleted leaves objects that nothing removes.
 package remotelog

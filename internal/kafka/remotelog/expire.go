@@ -122,6 +122,9 @@ func (t *Tier) checkNoReplicaHas(r *replica, leaderEpoch int32, first batch.Offs
 // no segment that leads up to first. Such a gap is normal if an earlier leader deleted segments before this
 // replica learned the new log start, or if another replica's retention was ahead when the topic became
 // tiered. But the metadata may also have been lost, so a listing of the store must confirm the deletion.
+//
+// Two unclean elections, of which the first deleted the remote tier, look like lost metadata. So does an
+// unfinished copy of segments that this replica's retention had deleted before the topic was tiered.
 func (t *Tier) checkDeleted(c *catalog, r *replica, first batch.Offset) error {
 	var found string
 	retention, now := tier.Limits{Ms: r.Config().RetentionMs}, t.cfg.Now().UnixMilli()

@@ -18,6 +18,9 @@ import (
 // Restore starts to move a replica past the offsets that a source replica has only in remote storage. For a
 // follower, the source is the leader. For an elected replica that catches up, it is any other replica. The
 // caller repeats the call until the restore has succeeded.
+//
+// As in Apache Kafka, the replica trusts the copy's epochs and aborted transactions. So it inherits a damaged
+// epoch, and in a log that was once compacted it can miss an abort that the uploader had compacted away.
 func (t *Tier) Restore(p *partition.Partition, leaderEpoch int32, source meta.NodeID) {
 	r := t.replicaOf(p)
 	t.start(&r.restoring, &t.restorers, r, func() error {

@@ -8,6 +8,9 @@
 // That takes identical batches. All other damage has one remedy: a complete log is built beside the damaged
 // one, from its readable batches and the other replicas' copies of the rest, and then takes its place. The
 // damaged log stays in service until then.
+//
+// A replica counts as healthy until its damage is found. In ZooKeeper mode, and below metadata.version
+// 3.7-IV2, the controller cannot be told of damage, so an unclean election can choose a damaged replica.
 package repair
 
 import (

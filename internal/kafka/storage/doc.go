@@ -7,7 +7,7 @@
 //
 // Before a start, an Inspection surveys the directories, checks the metadata log, and has package startup
 // make a plan for the partitions. Check executes it, but changes nothing unless all findings allow the start.
-// docs/dev/limits/disks.md lists what is refused. While the node runs, a History records how far it has
+// docs/dev/replica.md lists what is refused. While the node runs, a History records how far it has
 // seen the metadata advance, so that a later start can detect metadata that was rolled back.
 //
 // RebuildQuorum and JoinQuorum implement `kalda recover-quorum`.

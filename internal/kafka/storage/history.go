@@ -66,6 +66,9 @@ type ZnodeChanges struct{ Czxid, Ctime, Changes int64 }
 
 // History lets a broker detect metadata that was rolled back, and that would issue leader epochs and producer
 // ids a second time. It is safe for concurrent use.
+//
+// Directories that Apache Kafka used last have only their leader epochs as evidence. In ZooKeeper mode, a
+// restore goes unnoticed if it loses only changes of an ISR, or once the counts and epochs have caught up.
 type History struct {
 	fs  vfs.FS
 	Log *slog.Logger // for write errors; set before the first Record

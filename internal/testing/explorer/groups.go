@@ -141,7 +141,7 @@ func (c *client) fetchOffset(n *clustertest.Node, group, topic string) (err erro
 	if err != nil || !known {
 		return err
 	}
-	// docs/dev/limits/delivery.md excepts recreated topics in ZooKeeper mode, whose offsets have no topic id.
+	// In ZooKeeper mode offsets have no topic id, so a recreated topic can inherit them, as in Apache Kafka.
 	if c.zooKeeperMode() && c.policy(topic) == "recreated" {
 		return nil
 	}

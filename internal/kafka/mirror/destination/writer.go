@@ -2,6 +2,10 @@
 // source's batches at their offsets, commits groups' offsets, and carries out the steps of a promotion.
 // Every call can be repeated, also by a second process, because the brokers check each change. Topics have
 // the names that they have in the destination.
+//
+// Until its promotion, a copy applies no retention, and follows the source's log start. Every 2^31 offsets of
+// a gap cost it a segment, and a gap above 2^44 stops the partition. A transaction whose marker fell into an
+// accepted gap stays open until its producer's next marker, the log start or the promotion ends it.
 package destination
 
 import (

@@ -13,4 +13,10 @@
 // At most 32 responses are awaited or in the sink, however many brokers and partitions there are. Together
 // they ask for at most 20 MiB between nearby clusters, and 40 MiB between distant ones. A broker exceeds the
 // requested size only to return one whole batch. Each partition takes about 1 KiB besides.
+//
+// # What goes unnoticed
+//
+// The checks miss a source that has reused offsets in one epoch and has also removed the last copied batch.
+// Without topic ids, they miss a recreated topic that outgrows the old one between two fetches. Before Kafka
+// 3.1 a tombstone expires by its segment's age, so an old one can vanish during a first copy.
 package source
