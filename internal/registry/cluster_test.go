@@ -251,3 +251,16 @@ func TestNoFirstIDWhileAnotherTopicHoldsARegistry(t *testing.T) {
 		r.want(1, register("a", "A"), "200")
 	})
 }
+
+// Such records remain after _schemas was deleted, or come with a copy that leaves it out.
+func TestFirstIDAvoidsThoseThatRecordsCarry(t *testing.T) {
+	for value, id := range map[string]string{"\x00\x00\x00\x00\x01x": "100002", "plain text": "1"} {
+		run(t, clustertest.Config{Combined: 1}, func(r rig) {
+			r.CreateTopic("orders", 3, 1)
+			producer := r.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+			record := &kgo.Record{Topic: "orders", Partition: 2, Value: []byte(value)}
+			r.must(producer.ProduceSync(r.t.Context(), record).FirstErr())
+			r.want(1, register("a", "A"), `200 *"id":`+id+",")
+		})
+	}
+}

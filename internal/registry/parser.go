@@ -175,6 +175,9 @@ func (p parser) serialize(source subjects.Source) (string, error) {
 	return p.render(source, func(s schema.Schema) string { return s.(protobuf).Serialized() })
 }
 
+// resolve returns an Avro schema with its references written out.
+func (p parser) resolve(source subjects.Source) (string, error) { return p.Structure(source, false) }
+
 func (p parser) render(source subjects.Source, form func(schema.Schema) string) (string, error) {
 	if err := p.cache.checks.acquire(p.ctx, p.from); err != nil {
 		return "", err

@@ -48,13 +48,21 @@ func (q *request) show(s *subjects.State, v *subjects.Version) (*schemaAnswer, e
 			answer.References[i].Subject = subjects.Sibling(v.Subject, ref.Subject)
 		}
 	}
-	format := q.query.Get("format")
-	if v.Type != "PROTOBUF" || format != "serialized" {
-		return answer, checkFormat(format, v)
+	if err := q.checkShowable(v); err != nil {
+		return answer, err
+	}
+	var render func(subjects.Source) (string, error)
+	switch format := q.query.Get("format"); {
+	case format == "serialized" && v.Type == "PROTOBUF":
+		render = q.parser().serialize
+	case format == "resolved" && v.Type == "" && len(v.References) > 0:
+		render = q.parser().resolve
+	default:
+		return answer, nil
 	}
 	source, err := s.SourceOf(v)
 	if err == nil {
-		answer.Text, err = q.parser().serialize(source)
+		answer.Text, err = render(source)
 	}
 	return answer, err
 }

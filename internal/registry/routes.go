@@ -67,9 +67,6 @@ func (q *request) dispatch() (any, error) {
 	if err := q.crossOrigin.Check(q.http); err != nil {
 		return nil, subjects.Forbidden.Errorf("%v", err)
 	}
-	if err := q.checkParameters(); err != nil {
-		return nil, err
-	}
 	path := splitPath(q.http.URL.EscapedPath())
 	for i := range path {
 		path[i], _ = url.PathUnescape(path[i]) // EscapedPath is always valid.

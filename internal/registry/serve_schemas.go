@@ -132,6 +132,9 @@ func (q *request) matchingAliases(s *subjects.State) map[string][]string {
 }
 
 func (q *request) listSchemas() (any, error) {
+	if err := q.checkNoAssociationFilter(); err != nil {
+		return nil, err
+	}
 	ruleType := q.query.Get("ruleType")
 	return q.read(func(s *subjects.State) (any, error) {
 		aliases := q.matchingAliases(s)

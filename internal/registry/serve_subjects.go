@@ -3,6 +3,7 @@ package registry
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/subjects"
@@ -38,11 +39,14 @@ func (q *request) register() (any, error) {
 			return nil, nil, err
 		}
 		v, records, err := q.planRegister(s, r)
+		if err == nil && r.ID <= 0 && s.IsUnused() {
+			v, records, err = q.planFirstID(s, r)
+		}
+		if err == nil {
+			err = q.parser().checkTags(&r, s.Newest(r.Subject, false), v)
+		}
 		if err == nil && r.ID > 0 && len(records) > 0 { // An import takes ids that all subjects share.
 			err = q.authorizeOnCluster()
-		}
-		if err == nil && r.ID <= 0 && s.IsUnused() {
-			err = q.checkNoForeignTopic()
 		}
 		if err != nil {
 			return nil, nil, err
@@ -50,6 +54,20 @@ func (q *request) register() (any, error) {
 		answer, err := q.show(s, v)
 		return answer, records, err
 	})
+}
+
+// planFirstID registers in an unused registry. The cluster's records may carry ids all the same, as after
+// _schemas was deleted, or after a copy without it.
+func (q *request) planFirstID(
+	s *subjects.State, r registration,
+) (*subjects.Version, []schemalog.Record, error) {
+	if err := q.checkNoForeignTopic(); err != nil {
+		return nil, nil, err
+	}
+	if used := q.store.FindUsedID(q.ctx()); used > 0 {
+		return s.PlanRegisterAbove(q.parser(), r.Request, used, time.Now())
+	}
+	return s.PlanRegister(q.parser(), r.Request)
 }
 
 // checkNoForeignTopic refuses the first id while the cluster's records may carry those of another registry.
@@ -67,9 +85,6 @@ func (q *request) checkNoForeignTopic() error {
 func (q *request) planRegister(
 	s *subjects.State, r registration,
 ) (*subjects.Version, []schemalog.Record, error) {
-	if err := r.checkTags(s.Newest(r.Subject, false)); err != nil {
-		return nil, nil, err
-	}
 	v, records, err := s.PlanRegister(q.parser(), r.Request)
 	refusal, refused := errors.AsType[*subjects.Error](err)
 	if !refused || refusal.Code != subjects.Incompatible || !q.flag("force") {

@@ -2,6 +2,7 @@ package subjects
 
 import (
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -11,6 +12,8 @@ import (
 
 // maxSettingBytes lets a config's four settings for metadata and rules fit in one record.
 const maxSettingBytes = 200 << 10
+
+var errUnknownSetting = NotPermitted.Errorf("Kalda does not support the setting")
 
 // parseSetting returns the stored form of one field of a config. It refuses what would have no effect.
 func parseSetting(subject, name string, value json.RawMessage) (json.RawMessage, error) {
@@ -48,6 +51,8 @@ func parseSetting(subject, name string, value json.RawMessage) (json.RawMessage,
 	case "defaultRuleSet", "overrideRuleSet":
 		canonical, err := schemalog.MergeRuleSets(value)
 		return canonical, invalidSetting(name, err)
+	default:
+		return nil, fmt.Errorf("%w %.100s=%.100s", errUnknownSetting, name, text)
 	}
 	return nil, NotPermitted.Errorf("Kalda does not support the setting %.100s=%.100s", name, text)
 }

@@ -50,7 +50,7 @@ func (s *State) withPrevious(c *candidate) schemalog.Body {
 
 // inherit completes a candidate that is to become a new version. sent is the request's own metadata.
 func (s *State) inherit(c *candidate, sent json.RawMessage) error {
-	const versionProperty = "confluent:version" // Confluent's registry keeps it equal to the version's number.
+	const versionProperty = schemalog.VersionProperty
 	c.Body = s.withPrevious(c)
 	if sent == nil && Property(&c.Body, versionProperty) != "" {
 		next := fmt.Appendf(nil, `{"properties":{%q:"%d"}}`, versionProperty, s.nextVersion(c.Subject))

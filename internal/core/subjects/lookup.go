@@ -22,6 +22,8 @@ type Request struct {
 type candidate struct {
 	Request
 	source Source // with the text as it was sent
+	// sentVersion is the confluent:version that the client has sent, as opposed to an inherited one.
+	sentVersion string
 	// unparsed is the parser's error, if any. Such a candidate can still be found by its bytes.
 	unparsed error
 }
@@ -57,7 +59,7 @@ func (s *State) parse(p Parser, r Request) (c *candidate, err error) {
 		}
 		r.References[i].Version = v.Version // It may have been Latest.
 	}
-	c = &candidate{Request: r}
+	c = &candidate{Request: r, sentVersion: Property(&r.Body, schemalog.VersionProperty)}
 	if c.source, err = s.source(r.Subject, &r.Body, true); err != nil {
 		return nil, err
 	}
@@ -86,13 +88,33 @@ func (s *State) Lookup(p Parser, r Request, withDeleted bool) (*Version, error) 
 		return nil, err
 	}
 	v, err := s.find(p, c, versions)
+	hasAttributes := c.Metadata != nil || c.RuleSet != nil
+	if v == nil && err == nil && hasAttributes && s.applyConfig(c) == nil {
+		v, err = s.find(p, c, versions) // Its registration has merged them with the config's.
+	}
 	if v == nil && err == nil {
 		err = SchemaNotFound.Errorf("Schema not found")
 	}
 	return v, err
 }
 
-// find returns the version that has the candidate's schema, or nil. A subject may hold equal schemas under
+// find returns the version that has the candidate's schema, metadata and rules, or nil. It prefers a version
+// that spells the last two as the candidate does.
+func (s *State) find(p Parser, c *candidate, versions []*Version) (*Version, error) {
+	v, err := s.findAmong(p, c, versions, c.matchesAttributes)
+	if v != nil || err != nil || c.Metadata == nil && c.RuleSet == nil {
+		return v, err
+	}
+	metadata, rules := schemalog.PlainMetadata(c.Metadata), schemalog.PlainRuleSet(c.RuleSet)
+	return s.findAmong(p, c, versions, func(v *Version) bool {
+		sameVersion := c.sentVersion == "" || c.sentVersion == Property(&v.Body, schemalog.VersionProperty)
+		sameMetadata := metadata == nil || bytes.Equal(metadata, schemalog.PlainMetadata(v.Metadata))
+		sameRules := rules == nil || bytes.Equal(rules, schemalog.PlainRuleSet(v.RuleSet))
+		return c.Type == v.Type && sameVersion && sameMetadata && sameRules
+	})
+}
+
+// findAmong returns the related version with the candidate's schema. A subject may hold equal schemas under
 // several ids, and a client must keep the id that it has. So the closest match wins, and then the newest:
 //
 //  1. the bytes that were sent, which needs no parser;
@@ -100,10 +122,12 @@ func (s *State) Lookup(p Parser, r Request, withDeleted bool) (*Version, error) 
 //  3. that text after printing the stored one again, since it may come from another registry's printer;
 //  4. the text that Kalda 0.4.0 stored;
 //  5. the parsed structure.
-func (s *State) find(p Parser, c *candidate, versions []*Version) (*Version, error) {
+func (s *State) findAmong(
+	p Parser, c *candidate, versions []*Version, isRelated func(*Version) bool,
+) (*Version, error) {
 	var related, sameReferences []*Version
 	for _, v := range slices.Backward(versions) {
-		if !c.matchesAttributes(v) {
+		if !isRelated(v) {
 			continue
 		}
 		related = append(related, v)

@@ -98,7 +98,7 @@ func (s *State) identify(p Parser, c *candidate) (Version, error) {
 		return !v.Deleted || len(v.References) != len(c.References) ||
 			len(v.Metadata) != len(c.Metadata) || len(v.RuleSet) != len(c.RuleSet)
 	})
-	v, err := s.find(p, c, deleted)
+	v, err := s.findAmong(p, c, deleted, c.matchesAttributes)
 	if v != nil {
 		return *v, nil
 	}

@@ -38,6 +38,24 @@ func (s *State) PlanReserveIDs(known *State, now time.Time) (records []schemalog
 	return records
 }
 
+// PlanRegisterAbove is PlanRegister for a registry that has lost all its schemas, of which one had the id
+// used. The records begin with a reservation.
+func (s *State) PlanRegisterAbove(
+	p Parser, r Request, used int32, now time.Time,
+) (*Version, []schemalog.Record, error) {
+	lost, reserved := new(State), s.Copy()
+	lost.reserveID(DefaultContext, min(used, math.MaxInt32/2)) // A misread id must not use up the others.
+	reservations := s.PlanReserveIDs(lost, now)
+	for _, record := range reservations {
+		_ = reserved.Apply(record) // It was just encoded.
+	}
+	v, records, err := reserved.PlanRegister(p, r)
+	if err != nil {
+		return nil, nil, err
+	}
+	return v, append(reservations, records...), nil
+}
+
 // lastID returns the id after which a context continues. A context without ids may have been lost as a whole,
 // so it begins after those that are reserved in the default context.
 func (s *State) lastID(context string) int32 {

@@ -40,3 +40,17 @@ func TestPlanReserveIDs(t *testing.T) {
 		t.Error("an unused registry does not stay empty")
 	}
 }
+
+func TestPlanRegisterAbove(t *testing.T) {
+	for used, want := range map[int32]int32{7: 100_008, math.MaxInt32: 1<<30 + 100_000} {
+		for _, subject := range []string{"a", ":.x:a"} {
+			s, r := new(State), Request{Subject: subject}
+			r.Text = "text"
+			v, records, err := s.PlanRegisterAbove(anyText{}, r, used, time.Unix(idClockStart, 0))
+			applyMerged(t, s, records...)
+			if err != nil || v.ID != want || s.lastID(".other") != want-1 {
+				t.Errorf("%s above %d: %v, %v", subject, used, v, err)
+			}
+		}
+	}
+}

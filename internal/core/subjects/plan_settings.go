@@ -3,6 +3,7 @@ package subjects
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -98,29 +99,49 @@ func (s *State) checkWritable(subject string) error {
 	return nil
 }
 
-// PlanConfig changes the fields that a request names, and keeps the others. Null removes a field.
+// PlanConfig changes the fields that a request names, and keeps the others.
+//
+// Null removes a field only in a request that has nothing but nulls. Confluent's registry has ignored null
+// until 2025, as has Kalda 0.4.0, so a client may send it for each field that it does not mean to change.
 func (s *State) PlanConfig(subject string, request schemalog.Settings) ([]schemalog.Record, error) {
 	if err := cmp.Or(checkSubject(subject), s.checkWritable(subject)); err != nil {
 		return nil, err
 	}
-	changes := schemalog.Settings{}
+	changes, removals := schemalog.Settings{}, schemalog.Settings{}
+	inEffect := s.Config(subject)
 	for _, name := range slices.Sorted(maps.Keys(request)) {
-		value := request[name]
+		value, isOff := request[name], request.Text(name) == "false"
 		if name == "compatibility" {
 			name = fieldLevel
 		}
-		if string(value) != "null" {
-			parsed, err := parseSetting(subject, name, value)
-			if err != nil {
-				return nil, err
-			}
-			changes[name] = parsed
-		} else if changes[name] == nil { // The level may have been set under its other name.
-			changes[name] = nil
+		if string(value) == "null" {
+			removals[name] = nil
+			continue
 		}
+		parsed, err := parseSetting(subject, name, value)
+		switch {
+		case err == nil:
+			changes[name] = parsed
+		case !isOff || !errors.Is(err, errUnknownSetting):
+			return nil, err
+		case inEffect[name] != nil: // Another registry has stored it. Otherwise it is off already.
+			changes[name] = value
+		}
+	}
+	if !hasValues(request) {
+		changes = removals
 	}
 	old, _ := s.configs.Get(subject)
 	return settingsRecord(schemalog.TypeConfig, subject, old, changes), nil
+}
+
+func hasValues(request schemalog.Settings) bool {
+	for _, value := range request {
+		if string(value) != "null" {
+			return true
+		}
+	}
+	return false
 }
 
 // PlanMode sets a mode. Without force, only an empty subject or scope may enter IMPORT.

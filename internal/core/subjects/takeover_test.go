@@ -1,6 +1,7 @@
 package subjects
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -54,14 +55,38 @@ func TestInheritedSettingsApplyOrRefuse(t *testing.T) {
 	}
 }
 
-func TestNullRemovesAnUnsupportedSetting(t *testing.T) {
+func TestNullAndFalseInAConfig(t *testing.T) {
 	s := new(State)
 	storeSettings(s, schemalog.TypeConfig, "", `{"future":1,"normalize":true}`)
-	records, err := s.PlanConfig("", schemalog.Settings{
-		"future": []byte("null"), "compatibility": []byte(`"full"`), fieldLevel: []byte("null"),
-	})
-	if err != nil || string(records[0].Value) != `{"compatibilityLevel":"FULL","normalize":true}` {
-		t.Errorf("%s, %v", records, err)
+	for body, want := range map[string]string{
+		`{"future":null}`:                `{"normalize":true}`,
+		`{"future":false,"other":false}`: `{"future":false,"normalize":true}`,
+		`{"compatibility":"full","compatibilityLevel":null,"normalize":null}`: `{"compatibilityLevel":"FULL","future":1,"normalize":true}`,
+	} {
+		var request schemalog.Settings
+		if err := json.Unmarshal([]byte(body), &request); err != nil {
+			t.Fatal(err)
+		}
+		records, err := s.PlanConfig("", request)
+		if err != nil || string(records[0].Value) != want {
+			t.Errorf("%s: %s, %v", body, records, err)
+		}
+	}
+}
+
+func TestLookupFindsMergedAndRespelledMetadata(t *testing.T) {
+	s := new(State)
+	storeSettings(s, schemalog.TypeConfig, "", `{"defaultMetadata":{"properties":{"b":"2"}}}`)
+	storeVersion(s, "a", "text", `{"properties":{"a":"1","b":"2","confluent:version":"1"},"tags":{"f":["X","Y"]}}`)
+	for metadata, want := range map[string]bool{
+		`{"properties":{"a":"1"},"tags":{"f":["Y","X"]}}`: true,
+		`{"properties":{"a":"2"},"tags":{"f":["Y","X"]}}`: false,
+		`{"properties":1,"tags":{"f":1}}`:                 false,
+	} {
+		r := Request{Subject: "a", Body: schemalog.Body{Text: "text", Metadata: []byte(metadata)}}
+		if v, err := s.Lookup(anyText{}, r, false); (v != nil) != want {
+			t.Errorf("%s: %v, %v", metadata, v, err)
+		}
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/format/schemalog"
 )
 
-// searchTimeout bounds the search for another registry's topic.
+// searchTimeout bounds a search through the cluster's topics.
 const searchTimeout = 5 * time.Second
 
 // FindForeignTopic returns a topic other than _schemas that holds a registry, or "". Such a topic is
@@ -61,13 +61,14 @@ var errScanEnded = errors.New("the visitor has ended the scan")
 
 // Scan reads a topic's first partition to its present end. The leader may be Apache's.
 func Scan(ctx context.Context, leader kmsg.Requestor, topic string, visit Visitor) error {
-	next, err := offsetAt(ctx, leader, topic, earliest)
+	p := topicPartition{topic: topic}
+	next, err := offsetAt(ctx, leader, p, earliest)
 	if err != nil {
 		return err
 	}
-	end, err := offsetAt(ctx, leader, topic, latest)
+	end, err := offsetAt(ctx, leader, p, latest)
 	for err == nil && next < end {
-		next, err = scanFrom(ctx, leader, topic, next, visit)
+		next, err = scanFrom(ctx, leader, p, next, visit)
 	}
 	if errors.Is(err, errScanEnded) {
 		return nil
@@ -75,11 +76,18 @@ func Scan(ctx context.Context, leader kmsg.Requestor, topic string, visit Visito
 	return err
 }
 
-func offsetAt(ctx context.Context, leader kmsg.Requestor, topic string, timestamp int64) (int64, error) {
+type topicPartition struct {
+	topic string
+	index int32
+}
+
+func offsetAt(ctx context.Context, leader kmsg.Requestor, p topicPartition, timestamp int64) (int64, error) {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{
-		Topic:      topic,
-		Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: timestamp}},
+		Topic: p.topic,
+		Partitions: []kmsg.ListOffsetsRequestTopicPartition{
+			{Partition: p.index, CurrentLeaderEpoch: -1, Timestamp: timestamp},
+		},
 	}}
 	resp, err := req.RequestWith(ctx, leader)
 	if err != nil {
@@ -97,11 +105,11 @@ func offsetAt(ctx context.Context, leader kmsg.Requestor, topic string, timestam
 
 // scanFrom visits the records of one fetch, and returns the offset after them.
 func scanFrom(
-	ctx context.Context, leader kmsg.Requestor, topic string, offset int64, visit Visitor,
+	ctx context.Context, leader kmsg.Requestor, p topicPartition, offset int64, visit Visitor,
 ) (next int64, err error) {
 	from := kmsg.NewFetchRequestTopicPartition()
-	from.FetchOffset, from.PartitionMaxBytes = offset, fetchBytes
-	answer, err := fetchPartition(ctx, leader, topic, from)
+	from.Partition, from.FetchOffset, from.PartitionMaxBytes = p.index, offset, fetchBytes
+	answer, err := fetchPartition(ctx, leader, p.topic, from)
 	if err != nil {
 		return 0, err
 	}
