@@ -49,8 +49,8 @@ func lossOf(literal string, nearest float64, k kind) loss {
 //  2. those whose values are usually of v's kind;
 //  3. the others, for "NaN" or for a time as a number.
 //
-// It refuses to round a bare number, and to choose among several branches that all round. A field or an item
-// of the only branch that fits is treated as it is outside a union.
+// It refuses to choose a branch that rounds. Where there is no choice, as in ["null", "float"], the schema
+// has set the precision, and the value is treated as it is outside a union.
 func (e *encoder) union(n *node, v *jsontree.Value, depth int) *mismatch.Error {
 	var wrapperErr *mismatch.Error
 	if v.Kind == jsontree.Object && len(v.Children) == 1 && !e.inDefault {
@@ -68,8 +68,9 @@ func (e *encoder) union(n *node, v *jsontree.Value, depth int) *mismatch.Error {
 	if usual.fitting == 0 {
 		chosen = e.closestBranch(n, v, false, depth)
 	}
+	hasRivals := chosen.fitting > 1 || v.Kind == jsontree.Number && len(chosen.refusals) > 0
 	switch {
-	case chosen.loss == lossDigits && (v.Kind == jsontree.Number || chosen.fitting > 1):
+	case chosen.loss == lossDigits && hasRivals:
 		return mismatch.New(`no branch of %.300v holds the value without rounding; write {%q: value} to round it`,
 			n, chosen.branch.label())
 	case chosen.fitting > 0:
