@@ -150,13 +150,19 @@ func (c *comparison) compareOneofs(reader, writer *message) {
 				r, first.name, r.oneof.Name())
 		}
 	}
+	keepsMember := map[protoreflect.OneofDescriptor]bool{} // The oneof lives on, perhaps under another name.
+	for _, w := range writer.fields {
+		if r := reader.byNumber[w.number]; r != nil && r.oneof != nil {
+			keepsMember[w.oneof] = true
+		}
+	}
 	for _, w := range writer.fields {
 		if w.oneof == nil {
 			continue
 		}
 		r := reader.byNumber[w.number]
-		_, oneofSurvives := firstShared[w.oneof.Name()]
-		if oneofSurvives && r == nil {
+		_, keepsName := firstShared[w.oneof.Name()]
+		if r == nil && (keepsName || keepsMember[w.oneof]) {
 			c.addf("%v: it is in the writer's oneof %s, but not in the reader's", w, w.oneof.Name())
 		}
 	}

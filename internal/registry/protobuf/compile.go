@@ -63,7 +63,7 @@ func errorAt(place ast.SourcePos, err error) error {
 }
 
 // parseText reports an error by its place in the text as it was sent.
-func parseText(path, text string) (*ast.FileNode, error) {
+func parseText(path, text string, stored bool) (*ast.FileNode, error) {
 	text, err := prepareText(text)
 	if err != nil {
 		return nil, err
@@ -72,22 +72,22 @@ func parseText(path, text string) (*ast.FileNode, error) {
 	if syntaxErr == nil {
 		return tree, nil
 	}
-	if text, err = prepareText(standardizeSyntax(text)); err != nil {
+	if text, err = prepareText(standardizeSyntax(text, stored)); err != nil {
 		return nil, syntaxErr
 	}
 	if tree, err = parser.Parse(path, strings.NewReader(text), reporter.NewHandler(nil)); err != nil {
 		return nil, syntaxErr
 	}
-	return tree, nil
+	return tree, restoreHyphens(tree)
 }
 
 func (c *compiler) compileText(path, text string, stored bool) (linker.Result, error) {
-	tree, err := parseText(path, text)
+	tree, err := parseText(path, text, stored)
 	if err != nil {
 		return nil, err
 	}
 	dropEmptyOneofs(tree)
-	u := &unit{tree: tree}
+	u := &unit{tree: tree, stored: stored}
 	if u.optionParts, err = checkSyntaxTree(tree); err != nil {
 		return nil, err
 	}
@@ -99,7 +99,7 @@ func (c *compiler) compileText(path, text string, stored bool) (linker.Result, e
 		return file, strictErr
 	}
 	file, err = u.linkLeniently()
-	if err != nil && c.importUsedFiles(u) {
+	if err != nil && !errors.Is(err, schema.ErrLimit) && c.importUsedFiles(u) {
 		file, err = u.linkLeniently()
 	}
 	if err == nil && !stored {
@@ -116,6 +116,7 @@ type unit struct {
 	tree        *ast.FileNode
 	imports     linker.Files
 	optionParts int
+	stored      bool
 	// missingImport is about the first import that has no reference. It matters only if a type is missing too.
 	missingImport error
 }
@@ -177,8 +178,8 @@ func (c *compiler) importFile(path string) (linker.File, error) {
 
 // describe returns the file's descriptor, with names and options still unresolved.
 func (u *unit) describe(validate bool) (parser.Result, error) {
-	unlinked, err := parser.ResultFromAST(u.tree, validate, reporter.NewHandler(nil))
-	if err != nil {
+	unlinked, err := parser.ResultFromAST(u.tree, validate, u.lenientHandler())
+	if isFatal(err) {
 		return nil, err
 	}
 	file := unlinked.FileDescriptorProto()

@@ -28,6 +28,10 @@ func decodeBase64(text string) (raw []byte, ok bool) {
 // compileDescriptor compiles a serialized FileDescriptorProto. Its custom options are unknown fields until
 // their extensions are compiled, and the file may declare those itself. So it can take two passes.
 func (c *compiler) compileDescriptor(path string, raw []byte) (linker.Result, error) {
+	var size descriptorSize
+	if err := size.add(raw, new(fileProto).ProtoReflect().Descriptor(), 0); err != nil {
+		return nil, err
+	}
 	extensions := new(protoregistry.Types)
 	file, err := c.printAndCompile(path, raw, extensions)
 	if err != nil {

@@ -1,6 +1,7 @@
 package protobuf
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"github.com/bufbuild/protocompile/ast"
 	"github.com/bufbuild/protocompile/linker"
 	"github.com/bufbuild/protocompile/options"
+	"github.com/bufbuild/protocompile/parser"
 	"github.com/bufbuild/protocompile/reporter"
 	"github.com/bufbuild/protocompile/walk"
 	"google.golang.org/protobuf/proto"
@@ -75,6 +77,30 @@ func (c *compiler) importUsedFiles(u *unit) (found bool) {
 	return found
 }
 
+// storedFlaws are the compiler's errors about field numbers and extensions that Confluent's registry does not
+// check. The compiler's result is complete in spite of them. It has no types for its errors.
+var storedFlaws = []string{
+	"tag number 0 must be greater than zero",
+	"is in disallowed reserved range",
+	"is not in valid range for extended type",
+	"extend blocks in proto3 can only be used to define custom options",
+}
+
+// lenientHandler lets the compiler continue after one of storedFlaws, if the file is stored.
+func (u *unit) lenientHandler() *reporter.Handler {
+	return reporter.NewHandler(reporter.NewReporter(func(err reporter.ErrorWithPos) error {
+		for _, flaw := range storedFlaws {
+			if u.stored && strings.Contains(err.Unwrap().Error(), flaw) {
+				return nil
+			}
+		}
+		return err
+	}, nil))
+}
+
+// isFatal reports whether the compiler met an error that lenientHandler did not let pass.
+func isFatal(err error) bool { return err != nil && !errors.Is(err, reporter.ErrInvalidSource) }
+
 // linkLeniently requires only that types exist and have unique names. It interprets all options if it can,
 // and otherwise fewer and fewer. The others are kept as they were written.
 func (u *unit) linkLeniently() (file linker.Result, err error) {
@@ -82,7 +108,11 @@ func (u *unit) linkLeniently() (file linker.Result, err error) {
 		return isMapEntryOption(option) || slices.ContainsFunc(option.Name, (*rawName).GetIsExtension)
 	}
 	for _, isKept := range []func(*rawOption) bool{isMapEntryOption, isCustom, isAnnotation, anyOption} {
-		if file, err = u.linkWithout(isKept); err == nil {
+		var unlinked parser.Result
+		if unlinked, err = u.describe(false); err != nil {
+			return nil, err // It does not depend on the options.
+		}
+		if file, err = u.linkWithout(unlinked, isKept); err == nil {
 			break
 		}
 	}
@@ -99,17 +129,14 @@ func isAnnotation(option *rawOption) bool {
 }
 
 // linkWithout hides some options from the compiler.
-func (u *unit) linkWithout(isKept func(*rawOption) bool) (_ linker.Result, err error) {
+func (u *unit) linkWithout(unlinked parser.Result, isKept func(*rawOption) bool,
+) (_ linker.Result, err error) {
 	defer recoverCompiler(&err)
-	unlinked, err := u.describe(false)
-	if err != nil {
-		return nil, err
-	}
 	descriptor := unlinked.FileDescriptorProto()
 	restoreOptions := takeOptions(descriptor, isKept)
 	restoreNames := hideMemberNames(descriptor)
-	file, err := linker.Link(unlinked, u.imports, nil, reporter.NewHandler(nil))
-	if err != nil {
+	file, err := linker.Link(unlinked, u.imports, nil, u.lenientHandler())
+	if isFatal(err) {
 		return nil, err
 	}
 	restoreNames()

@@ -98,8 +98,12 @@ func (e *encoder) object(m *message, v *jsontree.Value) *mismatch.Error {
 		if values[i] == nil {
 			continue
 		}
+		start := len(e.out)
 		if err := e.field(f, values[i]); err != nil {
 			return err.Under(f.name)
+		}
+		if f.number == 0 && len(e.out) > start { // Only a stored schema can have it.
+			return mismatch.New("the field %s has the number 0, which no record can hold", f.name)
 		}
 	}
 	return nil

@@ -2,10 +2,12 @@ package protobuf
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/bufbuild/protocompile/ast"
 	"github.com/bufbuild/protocompile/walk"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
@@ -77,7 +79,76 @@ func prepareText(text string) (string, error) {
 		out.WriteString(text[:len(text)-len(rest)])
 		text = rest
 	}
+	if countDeclarations(out.String()) > maxDeclarations {
+		return "", limitError(maxDeclarations, "declarations")
+	}
 	return out.String(), nil
+}
+
+// countDeclarations counts the statements that declare something, in a text without comments. It leaves out
+// implied declarations, such as a map's entry type, for which checkDeclarations is still needed.
+func countDeclarations(text string) (count int) {
+	first := "" // the first token of the current statement
+	depth := 0  // of the brackets in its options
+	for token := range tokensOf(text) {
+		if first == "" {
+			first = token
+			if !slices.Contains(otherStatements, first) {
+				count++
+			}
+		}
+		inOption := depth > 0 || first == "option"
+		switch {
+		case token == "[" || token == "{" && inOption:
+			depth++
+		case depth > 0 && (token == "]" || token == "}"):
+			depth--
+		case depth == 0 && (token == ";" || token == "{" || token == "}"):
+			first = ""
+		}
+	}
+	return count
+}
+
+// otherStatements holds the first tokens of the statements that declare nothing.
+var otherStatements = []string{
+	"syntax", "edition", "package", "import", "option", "reserved", "extensions", "extend", ";", "}",
+}
+
+// descriptorSize counts what a serialized descriptor would expand to. An empty message takes two bytes on
+// the wire, and hundreds in memory.
+type descriptorSize struct{ declarations, parts int }
+
+// add counts the messages in raw. It leaves faults, and too many levels, for Unmarshal to report.
+func (s *descriptorSize) add(raw []byte, of protoreflect.MessageDescriptor, depth int) error {
+	for len(raw) > 0 && depth < maxNesting {
+		number, wireType, size := protowire.ConsumeField(raw)
+		if size < 0 {
+			break
+		}
+		_, _, tagSize := protowire.ConsumeTag(raw)
+		value := raw[tagSize:size]
+		raw = raw[size:]
+		f := of.Fields().ByNumber(number)
+		if f == nil || f.Message() == nil || wireType != protowire.BytesType {
+			continue
+		}
+		s.parts++
+		if strings.HasSuffix(string(f.Message().Name()), "DescriptorProto") {
+			s.declarations++
+		}
+		switch {
+		case s.declarations > maxDeclarations:
+			return limitError(maxDeclarations, "declarations")
+		case s.parts > maxPunctuation:
+			return limitError(maxPunctuation, "parts in a descriptor")
+		}
+		content, _ := protowire.ConsumeBytes(value)
+		if err := s.add(content, f.Message(), depth+1); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // commentSize returns the length of the complete comment at the start of text, or 0.

@@ -73,3 +73,19 @@ func TestMaps_FormerTextKeepsItsMeaning(t *testing.T) {
 		}
 	}
 }
+
+// The registry gives schemas with the same structure one id in a subject.
+func TestMaps_DescriptorEqualsTextUnlessAPositionDiffers(t *testing.T) {
+	for body, want := range map[string]bool{
+		"map<string, A> m = 1;":                           true,
+		"map<string, A> m = 1; message B {}":              true,
+		"message B {} message C {} map<string, A> m = 1;": true,
+		"map<string, A> m = 1; message B {} message C {}": false, // [0, 1] is B for protoc, and C for Java.
+	} {
+		text := mustParse(t, p3+"message A {"+body+"}")
+		descriptor := mustParse(t, serialize(text.file.FileDescriptorProto()))
+		if got := descriptor.Structure() == text.Structure(); got != want {
+			t.Errorf("%s: equal is %t", body, got)
+		}
+	}
+}

@@ -114,14 +114,14 @@ func (p *printer) close() {
 }
 
 func (p *printer) name(name string) string {
-	if !protoreflect.Name(name).IsValid() {
+	if !isWireName(name) || strings.Contains(name, ".") {
 		p.failf("%.100q is not a valid name", name)
 	}
 	return name
 }
 
 func (p *printer) fullName(name string) string {
-	if !protoreflect.FullName(strings.TrimPrefix(name, ".")).IsValid() {
+	if !isWireName(name) {
 		p.failf("%.100q is not a valid full name", name)
 	}
 	return name

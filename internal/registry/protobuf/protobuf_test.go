@@ -172,6 +172,60 @@ func TestParse_StoredIsLenient(t *testing.T) {
 	}
 }
 
+func TestParse_StoredFlawsStillDecodeAndEvolve(t *testing.T) {
+	for _, flaw := range []string{
+		"int32 a = 0;", "int32 a = 19000;", "int32 a-b = 2;", "enum E-F { G-H = 0; } .A.E-F e = 2;",
+		"int32 a = 2; int32 b = 2;", "int32 a = 2; int32 a = 3;", "extend A { int32 x = 2; }",
+	} {
+		text := p3 + "message A { int32 k = 1; " + flaw + " }"
+		if _, err := Parse(schema.Source{Text: text}); err == nil {
+			t.Errorf("%s is accepted in a new schema", flaw)
+		}
+		s, err := Parse(schema.Source{Text: text, Stored: true})
+		if err == nil {
+			s, err = Parse(schema.Source{Text: s.Canonical(), Stored: true})
+		}
+		if err != nil {
+			t.Fatalf("%s: %v", flaw, err)
+		}
+		if strings.Count(s.Canonical(), "-") != strings.Count(flaw, "-") {
+			t.Errorf("%s became %s", flaw, s.Canonical())
+		}
+		if got, err := s.Decode(nil, []byte{0, 8, 7}); !strings.Contains(string(got), `"k":7`) {
+			t.Errorf("%s: decoded %s, %v", flaw, got, err)
+		}
+		if payload, err := s.Encode(nil, []byte(`{"a":1}`), ""); err == nil {
+			if _, err := s.Decode(nil, payload); err != nil {
+				t.Errorf("%s: cannot read its own record: %v", flaw, err)
+			}
+		}
+		for _, reader := range []schema.Schema{s, mustParse(t, p3+"message A { int32 k = 1; }")} {
+			if reasons, err := reader.CheckReads(s); reasons != nil || err != nil {
+				t.Errorf("%s: %q, %v", flaw, reasons, err)
+			}
+		}
+	}
+}
+
+func TestParse_CountsDeclarationsBeforeExpanding(t *testing.T) {
+	descriptor := base64.StdEncoding.EncodeToString([]byte(strings.Repeat("\x22\x00", 300_000)))
+	for _, text := range []string{numbered(60_000, "message M%d{}"), descriptor} {
+		allocations := testing.AllocsPerRun(1, func() {
+			if _, err := Parse(schema.Source{Text: text, Stored: true}); !errors.Is(err, schema.ErrLimit) {
+				t.Errorf("%.20s: %v", text, err)
+			}
+		})
+		if allocations > 1000 {
+			t.Errorf("%.20s: %v allocations", text, allocations)
+		}
+	}
+	const three = p2 + `option (o) = {a {b: 1; c: "};"} d: [{}]}; message A { reserved 2;;
+		optional A a = 1 [(o) = {x {} y: 1}]; extend A { optional A b = 3; } }`
+	if got := countDeclarations(three); got != 3 {
+		t.Errorf("counted %d declarations", got)
+	}
+}
+
 func TestParse_Errors(t *testing.T) {
 	withMessage := func(m *messageProto) string {
 		return serialize(&descriptorpb.FileDescriptorProto{MessageType: []*messageProto{m}})
@@ -250,6 +304,7 @@ func TestCheckReads(t *testing.T) {
 		{p3, "message B {}", "", "A.B: the reader lacks this message"},
 		{p3, "repeated int32 a = 1;", "optional int32 a = 1;", "optional for the reader, but repeated"},
 		{p3, "oneof o { int32 a = 1; int32 b = 2; }", "oneof o { int32 a = 1; }", "not in the reader's"},
+		{p3, "oneof o { int32 a = 1; int32 b = 2; }", "oneof renamed { int32 a = 1; }", "not in the reader's"},
 		{p3, "int32 a = 1; int32 b = 2;", "oneof o { int32 a = 1; int32 b = 2; }", "together with a"},
 		{p3, "oneof o { int32 a = 1; } int32 b = 2;", "oneof o { int32 a = 1; int32 b = 2; }", "together with a"},
 		{p3, "", "} package p; message B {", "package"},
