@@ -1,4 +1,5 @@
 import com.squareup.wire.schema.Location;
+import com.squareup.wire.schema.ProtoType;
 import com.squareup.wire.schema.internal.parser.MessageElement;
 import com.squareup.wire.schema.internal.parser.ProtoParser;
 import com.squareup.wire.schema.internal.parser.TypeElement;
@@ -44,6 +45,8 @@ public final class FormatsOracle {
     int index = 0;
     for (TypeElement type : types) {
       if (type instanceof MessageElement) {
+        // Confluent's printer makes this call for each field, which checks the key of a map.
+        ((MessageElement) type).getFields().forEach(field -> ProtoType.get(field.getType()));
         List<Integer> path = new ArrayList<>(parent);
         path.add(index++);
         if (type.getOptions().stream().noneMatch(option -> option.getName().equals("map_entry"))) {

@@ -101,13 +101,22 @@ func checkPaths(t *testing.T, s schema.Schema, paths map[string][]int64) {
 	}
 }
 
-// checkKnownRefusals keeps the list of the known differences true.
+// checkKnownRefusals checks the flaws that Kalda accepts only in a subject that has one already.
 func checkKnownRefusals(t *testing.T, ask oracle) {
 	var questions []question
 	for _, text := range readLines(t, "testdata/only-wire-accepts.txt") {
 		questions = append(questions, question{Text: text})
 	}
-	for i, a := range ask(t, questions) {
+	// Kalda cannot read this even if it is stored, so Confluent's registry must not be able to store it.
+	invalidKey := question{Text: `syntax = "proto3"; message A { map<double, A> m = 1; }`}
+	answers := ask(t, append(questions, invalidKey))
+	if answers[len(questions)].Refusal == "" {
+		t.Errorf("Wire accepts %s", invalidKey.Text)
+	}
+	for i, a := range answers[:len(questions)] {
+		if _, err := protobuf.Parse(schema.Source{Text: questions[i].Text, Stored: true}); err != nil {
+			t.Errorf("%s cannot be taken over: %v", questions[i].Text, err)
+		}
 		if _, err := protobuf.Parse(schema.Source{Text: questions[i].Text}); err == nil || a.Refusal != "" {
 			t.Errorf("%s is no difference: Kalda says %v, and Wire %q", questions[i].Text, err, a.Refusal)
 		}

@@ -65,6 +65,17 @@ func TestMaps_MessagesKeepTheSendersPositions(t *testing.T) {
 	}
 }
 
+// Confluent's Python serializer sends a descriptor, and counts its entry types even with normalize.schemas.
+func TestMaps_NormalizedDescriptorKeepsItsPositions(t *testing.T) {
+	descriptor := mustParse(t, mustParse(t, spelledEvent).Serialized())
+	checkRefunded(t, mustParse(t, descriptor.Normalized()), 2)
+	for _, stored := range []string{plainEvent, formerEvent} {
+		if descriptor.LooseStructure() != mustParse(t, stored).LooseStructure() {
+			t.Errorf("the descriptor does not find %s", stored)
+		}
+	}
+}
+
 func TestMaps_FormerTextKeepsItsMeaning(t *testing.T) {
 	checkRefunded(t, mustParse(t, formerEvent), 2)
 	for _, text := range []string{plainEvent, spelledEvent, mustParse(t, spelledEvent).Serialized()} {

@@ -31,6 +31,7 @@ type parsed struct {
 	records   func() *position // the messages that a record can name; built on first use
 	types     func() typeTable // built on first use
 
+	isDescriptor   bool // The schema did not arrive as text.
 	maxDecodedSize int
 }
 
@@ -55,6 +56,7 @@ func Parse(source schema.Source) (_ schema.Schema, err error) {
 		return nil, err
 	}
 	s := &parsed{file: file, layout: layout, canonical: canonical}
+	_, s.isDescriptor = decodeBase64(source.Text)
 	s.maxDecodedSize = cmp.Or(source.MaxDecodedSize, maxValueSize)
 	s.types = sync.OnceValue(func() typeTable { return newTypeTable(file) })
 	owner := layout
@@ -93,11 +95,24 @@ func (s *parsed) Structure() string { return s.print(s.layout, plainStyle) }
 func (s *parsed) FormerText() string { return s.print(s.file.FileDescriptorProto(), plainStyle) }
 
 // Normalized also sorts imports, fields, enum values and ranges. Every map becomes map<K, V>, because a Java
-// serializer that asks for normalization counts no entry types.
+// serializer that asks for normalization counts no entry types. The sender of a descriptor still counts them,
+// so they stay if a position would otherwise name another message.
 func (s *parsed) Normalized() string {
+	layout := s.normalLayout()
+	if s.isDescriptor && !proto.Equal(layout, s.layout) {
+		return s.print(s.layout, style{normalize: true, spellsEntries: true})
+	}
+	return s.print(layout, normalStyle)
+}
+
+// LooseStructure implements schema.LooselyStructured. Confluent's registry removes the entry types of a
+// descriptor too, and its sender must still find the version that was stored there.
+func (s *parsed) LooseStructure() string { return s.print(s.normalLayout(), normalStyle) }
+
+func (s *parsed) normalLayout() *fileProto {
 	layout := proto.CloneOf(s.layout)
 	moveEntriesLast(layout, isEntry)
-	return s.print(layout, normalStyle)
+	return layout
 }
 
 func (s *parsed) print(file *fileProto, style style) string {

@@ -60,11 +60,14 @@ func checkForms(t *testing.T, s *parsed) {
 		t.Fatalf("the descriptor is:\n%s\nwant:\n%s", got, s.Structure())
 	}
 	normal := mustParse(t, s.Normalized())
-	if normal.Canonical() != s.Normalized() || normal.Normalized() != s.Normalized() {
+	if normal.Canonical() != s.Normalized() || normal.Normalized() != s.LooseStructure() {
 		t.Fatalf("the normal form changes from:\n%s\nto:\n%s", s.Normalized(), normal.Normalized())
 	}
-	withoutEntries := mustParse(t, s.Structure()+"\n") // as a serializer counts that asks for normalization
-	if reasons, _ := normal.CheckReads(s); reasons != nil || indexPaths(normal) != indexPaths(withoutEntries) {
+	sender := mustParse(t, s.Structure()+"\n") // Java counts no entry types if it asks for normalization.
+	if s.isDescriptor && s.Normalized() != s.LooseStructure() {
+		sender = s
+	}
+	if reasons, _ := normal.CheckReads(s); reasons != nil || indexPaths(normal) != indexPaths(sender) {
 		t.Fatalf("%v: the normal form:\n%s\ndiffers from:\n%s", reasons, s.Normalized(), s.Canonical())
 	}
 }
