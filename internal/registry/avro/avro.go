@@ -3,7 +3,7 @@
 //
 // It has its own parser because a registry must accept what Java accepts, and print properties in their
 // order. The library twmb/avro does neither; the tests use it as a second implementation of the binary
-// encoding.
+// encoding. Numbers are printed with their shortest digits, where Java 17 sometimes prints more.
 package avro
 
 import (

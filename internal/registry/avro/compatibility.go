@@ -13,6 +13,8 @@ import (
 const keptSteps = 10
 
 // CheckReads gives the verdict of Java's SchemaCompatibility, which ignores namespaces and logical types.
+// It also passes a new field whose default is no symbol of its enum, or has the wrong length for its fixed.
+// Where Java throws, because a field and its aliases match several of the writer's, this gives a reason.
 func (s *parsed) CheckReads(writer schema.Schema) ([]string, error) {
 	other, ok := writer.(*parsed)
 	if !ok {

@@ -19,7 +19,8 @@ const (
 	maxExpansion = 256
 )
 
-// Decode writes JSON as it reads, without building the value.
+// Decode writes JSON as it reads, without building the value. A big-decimal, and a decimal with a precision
+// above 990, appear as bytes.
 func (s *parsed) Decode(dst, payload []byte) ([]byte, error) {
 	allowed := min(baseJSONSize+maxExpansion*int64(len(payload)), int64(s.maxDecodedSize))
 	d := decoders.Get().(*decoder)

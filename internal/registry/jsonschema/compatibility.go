@@ -11,7 +11,12 @@ import (
 )
 
 // CheckReads passes if each of the reader's keywords is implied by its counterpart in the writer. The reader
-// then accepts whatever the writer does, apart from the exceptions in docs/dev/limits/avro-json-schema.md.
+// then accepts whatever the writer does, apart from the changes in TestCheckReads_ListedExceptions.
+// Confluent's registry passes those too, and subjects depend on it: a topic with several types of events adds
+// open objects to a oneOf, and these overlap. Some harmless changes fail, such as a wider pattern.
+//
+// Unlike Confluent's check, this one refuses a newly required name that "properties" lacks, and a changed
+// type with "connect.type": "bytes". It ignores "additionalItems" without a tuple, which has no effect.
 func (s *parsed) CheckReads(writer schema.Schema) (texts []string, err error) {
 	other, ok := writer.(*parsed)
 	if !ok {

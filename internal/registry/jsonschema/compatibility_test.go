@@ -93,7 +93,7 @@ func TestCheckReads_IsBounded(t *testing.T) {
 	wantError(t, err, "limit exceeded")
 }
 
-// These are the exceptions in docs/dev/limits/avro-json-schema.md.
+// These are the exceptions in docs/reference/schema-registry.md.
 func TestCheckReads_ListedExceptions(t *testing.T) {
 	for _, c := range []struct{ reader, writer, value string }{
 		{`{"properties":{"a":{"default":1}},"required":["a"]}`, `{}`, `{}`},

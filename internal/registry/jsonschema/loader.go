@@ -85,6 +85,7 @@ func tooLarge(limit int, unit string) error {
 }
 
 // redirect makes a $ref that names an import absolute. The library would resolve it against an $id.
+// Below an $id that is a URN, it takes any other relative $ref for the document itself.
 func (l *loader) redirect(members map[string]any) {
 	if target, ok := members["$ref"].(string); ok {
 		name, pointer, _ := strings.Cut(target, "#")

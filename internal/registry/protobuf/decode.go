@@ -33,6 +33,7 @@ var decoders = sync.Pool{New: func() any { return new(decoder) }}
 
 // Decode writes Protobuf's standard JSON with the field names of the .proto file. Fields are sorted by number
 // and maps by key. A field without presence appears even if it is zero, so that a search can find it.
+// A time that is out of range, or an Any whose type the schema does not import, is an ordinary message.
 func (s *parsed) Decode(dst, payload []byte) ([]byte, error) {
 	found, data, err := s.splitPayload(payload)
 	if err != nil {

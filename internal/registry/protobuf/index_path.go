@@ -14,7 +14,8 @@ import (
 )
 
 // A payload starts with the index path of its message: a count, and then the message's position at each level
-// of nesting, all as zigzag varints. The count 0 is short for the path [0].
+// of nesting, all as zigzag varints. The count 0 is short for the path [0]. A group takes a position, as in a
+// descriptor, although Java's clients do not count it.
 
 var (
 	errIndexPath = errors.New("the index path names no message of the schema")

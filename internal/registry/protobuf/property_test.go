@@ -208,7 +208,7 @@ func TestProperty_CompatibleReaderKeepsData(t *testing.T) {
 	}
 }
 
-// dataCheck compares what was read with what was written. docs/dev/limits/protobuf.md lists its exceptions.
+// dataCheck compares what was read with what was written. The registry's reference lists its exceptions.
 type dataCheck struct {
 	exceptions map[string]int
 	lost       []protoreflect.FullName
