@@ -201,7 +201,11 @@ func (p parser) CheckReads(reader, writer subjects.Source) ([]string, error) {
 	if err := cmp.Or(readerErr, writerErr); err != nil {
 		return nil, invalidSchema(err)
 	}
-	reasons, err := parsedReader.CheckReads(parsedWriter)
+	check := parsedReader.CheckReads
+	if lenient, ok := parsedReader.(schema.Lenient); ok && reader.ReadsLeniently {
+		check = lenient.CheckReadsLeniently
+	}
+	reasons, err := check(parsedWriter)
 	if err != nil {
 		return nil, subjects.InvalidSchema.Errorf("Cannot check the compatibility: %v", err)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/format/schemalog"
 )
 
-type level struct{ backward, forward, transitive bool }
+type level struct{ backward, forward, transitive, lenient bool }
 
 func parseLevel(name string) (level, error) {
 	direction, transitive := strings.CutSuffix(name, "_TRANSITIVE")
@@ -59,15 +59,13 @@ func (s *State) incompatibilities(p Parser, c *candidate, versions []*Version) (
 	if err != nil || l == (level{}) {
 		return nil, err
 	}
+	l.lenient = strings.EqualFold(config.Text(fieldPolicy), policyLenient)
 	group := config.Text("compatibilityGroup")
 	for _, v := range slices.Backward(versions) {
 		if group != "" && Property(&v.Body, group) != Property(&c.Body, group) {
 			continue
 		}
 		reasons, err := s.compare(p, l, c.source, v)
-		if len(reasons) > 0 && c.Type == "JSON" && config.Text(fieldPolicy) == policyLenient {
-			reasons = append(reasons, "Kalda does not support compatibilityPolicy=LENIENT, and has applied STRICT")
-		}
 		if err != nil || len(reasons) > 0 || !l.transitive {
 			return reasons, err
 		}
@@ -80,6 +78,7 @@ func (s *State) compare(p Parser, l level, schema Source, v *Version) (reasons [
 		return []string{fmt.Sprintf("version %d has the schema type %s", v.Version, cmp.Or(v.Type, "AVRO"))}, nil
 	}
 	old, err := s.SourceOf(v)
+	schema.ReadsLeniently, old.ReadsLeniently = l.lenient, l.lenient
 	var backward, forward []string
 	if err == nil && l.backward {
 		backward, err = p.CheckReads(schema, old)

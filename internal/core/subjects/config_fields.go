@@ -27,7 +27,7 @@ func parseSetting(subject, name string, value json.RawMessage) (json.RawMessage,
 		_, err := parseLevel(upper)
 		return schemalog.Marshal(upper), err
 	case fieldPolicy:
-		if upper == policyStrict {
+		if upper == policyStrict || upper == policyLenient {
 			return schemalog.Marshal(upper), nil
 		}
 	case "alias":
@@ -85,7 +85,7 @@ func (s *State) checkSettingsApply(c *candidate) error {
 		previous = newest.Body
 	}
 	for _, name := range unsupportedSettings(c.Subject, config) {
-		if hasBearing(name, config.Text(name), &previous, &c.Body) {
+		if hasBearing(name, &previous, &c.Body) {
 			return NotPermitted.Errorf("Subject '%s' has the setting %.100s=%.100s, which Kalda cannot apply. To register without it, set it to null in the config that holds it",
 				c.Subject, name, config.Text(name))
 		}
@@ -94,13 +94,11 @@ func (s *State) checkSettingsApply(c *candidate) error {
 }
 
 // hasBearing reports whether Confluent's registry might refuse or change a version because of a setting.
-func hasBearing(setting, value string, previous, next *schemalog.Body) bool {
+func hasBearing(setting string, previous, next *schemalog.Body) bool {
 	const reservedFields = "confluent:reserved"
 	switch setting {
 	case "alias", "aliasForDeks":
 		return false
-	case fieldPolicy:
-		return value != policyLenient // What passes the strict check passes the lenient one too.
 	case "validateFields":
 		return Property(previous, reservedFields) != "" || Property(next, reservedFields) != ""
 	case "validateRules":

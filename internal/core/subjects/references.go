@@ -14,6 +14,8 @@ type Source struct {
 	Type, Text string
 	Imports    []Import // each after those that it refers to itself
 	Stored     bool     // a registry has accepted it, so it is parsed leniently
+	// ReadsLeniently selects compatibilityPolicy=LENIENT when the schema is a comparison's reader.
+	ReadsLeniently bool
 }
 
 // Import is a text that a schema refers to.

@@ -92,11 +92,11 @@ func TestLookupFindsMergedAndRespelledMetadata(t *testing.T) {
 
 func TestDifferences(t *testing.T) {
 	s, other := new(State), new(State)
-	storeSettings(s, schemalog.TypeConfig, "", `{"compatibilityPolicy":"LENIENT"}`)
+	storeSettings(s, schemalog.TypeConfig, "", `{"compatibilityPolicy":"LOGICAL"}`)
 	storeSettings(s, schemalog.TypeMode, "a", `{"mode":"FORWARD"}`)
 	storeVersion(s, ":.c:a", "text", `{"properties":{"__enc__":"true"}}`)
 	got := fmt.Sprint(s.Differences(func(Source) error { return errors.New("unparsable") }))
-	for _, want := range []string{"LENIENT", "FORWARD", "does not search", "will inherit", "decrypt", "unparsable"} {
+	for _, want := range []string{"LOGICAL", "FORWARD", "does not search", "will inherit", "decrypt", "unparsable"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in %s", want, got)
 		}

@@ -18,11 +18,15 @@ import (
 // Unlike Confluent's check, this one refuses a newly required name that "properties" lacks, and a changed
 // type with "connect.type": "bytes". It ignores "additionalItems" without a tuple, which has no effect.
 func (s *parsed) CheckReads(writer schema.Schema) (texts []string, err error) {
+	return s.checkReads(writer, false)
+}
+
+func (s *parsed) checkReads(writer schema.Schema, lenient bool) (texts []string, err error) {
 	other, ok := writer.(*parsed)
 	if !ok {
 		return []string{"the writer's schema is not a JSON Schema"}, nil
 	}
-	c := comparison{verdicts: map[pair]*verdict{}}
+	c := comparison{verdicts: map[pair]*verdict{}, lenient: lenient}
 	if c.reader, err = s.compile(); err != nil {
 		return nil, fmt.Errorf("the reader's schema: %w", err)
 	}
@@ -51,6 +55,7 @@ type verdict struct {
 type comparison struct {
 	budget
 	reader, writer *compiled
+	lenient        bool
 	depth          int
 	verdicts       map[pair]*verdict
 	passed         []pair // in the order of their verdicts

@@ -36,7 +36,9 @@ func (k *keywordCheck) objects() {
 		k.reasons.Merge(name, k.property(name))
 	}
 	for _, text := range sortedKeys(patterns) {
-		k.reasons.Merge("[/"+text+"/]", k.compareChild(k.matching(text)))
+		if c := k.matching(text); !k.excuses(c) {
+			k.reasons.Merge("[/"+text+"/]", k.compareChild(c))
+		}
 	}
 	k.otherProperties()
 	k.dependents()
@@ -109,6 +111,10 @@ func (k *keywordCheck) compareChild(c child) (reasons mismatch.List) {
 
 func (k *keywordCheck) property(name string) mismatch.List {
 	c := k.named(name)
+	inBoth := k.r.Properties[name] != nil && k.w.Properties[name] != nil
+	if !inBoth && k.excuses(c) {
+		return nil
+	}
 	reasons := k.compareChild(c)
 	switch {
 	case len(reasons) == 0:
@@ -123,7 +129,11 @@ func (k *keywordCheck) property(name string) mismatch.List {
 }
 
 func (k *keywordCheck) otherProperties() {
-	reasons := k.compareChild(child{constraints: additional})
+	c := child{constraints: additional}
+	if k.excuses(c) {
+		return
+	}
+	reasons := k.compareChild(c)
 	if asSchema(k.r.AdditionalProperties) == nothing {
 		k.expect(len(reasons) == 0, "additionalProperties")
 	} else {

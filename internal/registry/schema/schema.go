@@ -65,6 +65,12 @@ type Schema interface {
 	Encode(dst, value []byte, message string) ([]byte, error)
 }
 
+// Lenient is a Schema for which compatibilityPolicy=LENIENT allows more changes.
+type Lenient interface {
+	// CheckReadsLeniently is CheckReads under that policy.
+	CheckReadsLeniently(writer Schema) (reasons []string, err error)
+}
+
 // Structured is a Schema whose canonical text can differ from that of an equal one.
 type Structured interface {
 	// Structure returns a text that exactly the equal schemas share. It includes the types that the schema
