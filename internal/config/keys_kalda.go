@@ -3,6 +3,10 @@ package config
 // kaldaKeys lists the keys that only Kalda has.
 var kaldaKeys = []Key{
 	{
+		Name: "kalda.audit.enable", Type: Boolean, Default: "true",
+		Doc: "Whether the node logs each administrative change, at any log level; see docs/how-to/govern.md.",
+	},
+	{
 		Name: "kalda.authentication.timeout.ms", Type: Int, Default: "30000", Valid: "1..",
 		Doc: "A connection is closed if its TLS handshake and SASL login together take longer than this.",
 	},

@@ -125,3 +125,15 @@ func TestAudit_Registry(t *testing.T) {
 	call("DELETE", "/subjects/s", "")
 	expect("DELETE /subjects/s", "result=done")
 }
+
+func TestAudit_OnlyItsOwnKeyTurnsItOff(t *testing.T) {
+	r, expect := auditedRig(t)
+	r.configure(kmsg.ConfigResourceTypeBrokerLogger, "1", "root", "ERROR")
+	expect("root=ERROR")
+	r.create("t", 1)
+	expect("Topic:t result=done")
+
+	r, expect = auditedRig(t, "kalda.audit.enable=false")
+	r.create("t", 1)
+	expect()
+}

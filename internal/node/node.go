@@ -153,7 +153,9 @@ func startOnce(ctx context.Context, o Options) (*Node, error) {
 	n.image.Store(meta.Empty())
 	n.unready.Store(new("starting"))
 	n.authorizer = newAuthorizer(n.cfg, n.logs)
-	n.audit = audit.New(n.logs.Named("audit"), n.topicName)
+	if n.cfg.Bool(setting.KaldaAuditEnable) {
+		n.audit = audit.New(n.logs.Unfiltered("audit"), n.topicName)
+	}
 	n.source = newSource(n)
 	n.httpAccess = sync.OnceValues(n.loadHTTPAccess)
 	n.reachable.Peers, n.reachable.Log = n.callers, n.log

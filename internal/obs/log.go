@@ -47,6 +47,11 @@ func (l *Logs) Named(component string) *slog.Logger {
 	return slog.New(&handler{logs: l, level: l.levelOf(component), name: component})
 }
 
+// Unfiltered returns a logger whose INFO lines are written at every log level.
+func (l *Logs) Unfiltered(component string) *slog.Logger {
+	return slog.New(&handler{logs: l, level: new(slog.LevelVar), name: component})
+}
+
 func (l *Logs) levelOf(component string) *slog.LevelVar {
 	if v, ok := l.levels.Load(component); ok {
 		return v.(*slog.LevelVar)

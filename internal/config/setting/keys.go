@@ -11,6 +11,7 @@ var (
 	DeleteTopicEnable                           = Bool{"delete.topic.enable"}
 	ErrorsDeadletterqueueAutoCreateTopicsEnable = Bool{"errors.deadletterqueue.auto.create.topics.enable"}
 	FollowerFetchLastTieredOffsetEnable         = Bool{"follower.fetch.last.tiered.offset.enable"}
+	KaldaAuditEnable                            = Bool{"kalda.audit.enable"}
 	KaldaBalancerEnable                         = Bool{"kalda.balancer.enable"}
 	KaldaConsoleEnable                          = Bool{"kalda.console.enable"}
 	KaldaFastFailoverEnable                     = Bool{"kalda.fast.failover.enable"}

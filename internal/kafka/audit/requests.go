@@ -54,7 +54,7 @@ var describers = map[kmsg.Key]describer{
 
 // Observe is the wire.Auditor of every listener.
 func (t *Trail) Observe(r *wire.Request, req kmsg.Request) func(kmsg.Response) {
-	if describers[kmsg.Key(req.Key())] == nil || isRoutine(r, req) {
+	if t == nil || describers[kmsg.Key(req.Key())] == nil || isRoutine(r, req) {
 		return nil
 	}
 	from := authorizer.OriginOf(r)
