@@ -66,7 +66,8 @@ func (l *Ledger) Clients(user string, seconds float64) []Client {
 	sums, interval := clientSums{}, l.interval.Load()
 	user = obs.Clip(user)
 	add := func(who Identity, a *account, connections int) {
-		if user == "" || who.User == user {
+		isSelected := user == "" || who.User == user
+		if isSelected && !isUnfinishedLogin(who, a.counts.sum(interval)) {
 			c := a.describe(interval, seconds)
 			c.Identity, c.Connections = who, connections
 			sums.add(c)
@@ -84,6 +85,12 @@ func (l *Ledger) Clients(user string, seconds float64) []Client {
 		m.mu.Unlock()
 	}
 	return sums.list()
+}
+
+// isUnfinishedLogin reports whether a login has neither succeeded nor failed. Healthy clients leave those
+// behind when they exit while they open a connection, so reports omit them.
+func isUnfinishedLogin(who Identity, recent Counts) bool {
+	return who.User == NotLoggedIn && recent.Errors == 0
 }
 
 func (a *account) describe(interval int64, seconds float64) Client {
@@ -107,7 +114,7 @@ func (a *account) describe(interval int64, seconds float64) Client {
 // depart keeps the recent counts of a connection. The caller holds the locks of both l and m.
 func (l *Ledger) depart(m *Meter) {
 	recent := m.counts.sum(l.interval.Load())
-	if recent == (Counts{}) {
+	if recent == (Counts{}) || isUnfinishedLogin(m.who, recent) {
 		return
 	}
 	who := m.who

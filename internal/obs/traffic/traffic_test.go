@@ -138,3 +138,20 @@ func BenchmarkSmallWrite(b *testing.B) {
 		m.Count(Counts{BytesOut: 50})
 	}
 }
+
+func TestClients_ShowALoginOnlyIfItFails(t *testing.T) {
+	var l Ledger
+	begin := func(clientID string) *Meter {
+		m := l.Open(Identity{NotLoggedIn, clientID, "h"})
+		m.Count(Counts{Requests: 1})
+		return m
+	}
+	begin("in progress")
+	begin("abandoned").Close()
+	failed := begin("failed")
+	failed.Refused(kerr.SaslAuthenticationFailed)
+	failed.Close()
+	if got := l.Clients("", 1); len(got) != 1 || got[0].ClientID != "failed" {
+		t.Errorf("got %+v", got)
+	}
+}
