@@ -42,7 +42,7 @@ func TestUsers_FromCreationToDeletion(t *testing.T) {
 		{"old", "consume orders-eu -g other --to-end", 1, "GROUP_AUTHORIZATION"},
 		{"old", "users list", 1, "you need Describe"},
 		{"root", "users list", 0, `shop +SCRAM-SHA-512 +read group g, read topic orders-eu, write topic orders-\*\n$`},
-		{"root", "users list shop --json", 0, `"name": ?"orders-",\s*"patternType": ?"PREFIXED"`},
+		{"root", "users list shop --json", 0, `"name": "orders-",[^}]*"pattern_type": "PREFIXED"`},
 		{"root", "users create shop", 1, "^kalda users: the user shop exists"},
 		{"root", "users rotate shop -o old", 1, "nothing was changed"},
 		{"old", "produce orders-us two", 0, "Wrote 1"},

@@ -38,7 +38,7 @@ type Report struct {
 // Identity is what the connections of one client have in common.
 type Identity struct {
 	User     string `json:"user"`
-	ClientID string `json:"clientId"`
+	ClientID string `json:"client_id"`
 	Host     string `json:"host"`
 }
 
@@ -49,19 +49,19 @@ type Client struct {
 	Identity
 	Software     []string `json:"software"`
 	Connections  int      `json:"connections"`
-	Requests     float64  `json:"requestsPerSecond"`
-	BytesIn      float64  `json:"bytesInPerSecond"`
-	BytesOut     float64  `json:"bytesOutPerSecond"`
-	Errors       float64  `json:"errorsPerSecond"`
-	RecentErrors []string `json:"recentErrors"`
-	ThrottleMs   int64    `json:"throttleMs"` // the longest of its connections' latest delays
+	Requests     float64  `json:"requests_per_second"`
+	BytesIn      float64  `json:"bytes_in_per_second"`
+	BytesOut     float64  `json:"bytes_out_per_second"`
+	Errors       float64  `json:"errors_per_second"`
+	RecentErrors []string `json:"recent_errors"`
+	ThrottleMs   int64    `json:"throttle_ms"` // the longest of its connections' latest delays
 }
 
 // Rates is what clients write to a topic or a partition, and read from it. Its bytes are those of batches.
 type Rates struct {
-	RecordsIn float64 `json:"recordsInPerSecond"`
-	BytesIn   float64 `json:"bytesInPerSecond"`
-	BytesOut  float64 `json:"bytesOutPerSecond"`
+	RecordsIn float64 `json:"records_in_per_second"`
+	BytesIn   float64 `json:"bytes_in_per_second"`
+	BytesOut  float64 `json:"bytes_out_per_second"`
 }
 
 // Plus returns the sum of two Rates.

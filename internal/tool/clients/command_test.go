@@ -40,7 +40,7 @@ func TestShow_NamesTheBrokersThatCannotAnswer(t *testing.T) {
 		`u a\n\x1b - - 2 0 2.0 kB 0 B 1.5s 0 ... and 1 more`:                       false,
 		`broker 3 is not included: it runs Apache Kafka`:                           false,
 		`broker 4 is not included: you lack the Describe`:                          false,
-		`"bytesInPerSecond":2000,`:                                                 true,
+		`"bytes_in_per_second":2000,`:                                              true,
 		`"topics":[],"partitions":[],"truncated":false,"unanswered":[{"broker":3,`: true,
 	} {
 		var out strings.Builder

@@ -189,7 +189,7 @@ func (c *command) list(context.Context) error {
 	}
 	c.warnIfUnrestricted()
 	if c.options.Has("json") {
-		return c.PrintJSON(list.Users)
+		return c.PrintJSON(usersAsJSON(list.Users))
 	}
 	table := tabwriter.NewWriter(c.Out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "USER\tLOGIN\tACLS")
@@ -198,6 +198,22 @@ func (c *command) list(context.Context) error {
 		fmt.Fprintf(table, "%s\t%s\t%s\n", printable.Line(u.Name), login, describeACLs(u.ACLs))
 	}
 	return table.Flush()
+}
+
+// usersAsJSON names the fields of an ACL as `kalda acls --list --json` does.
+func usersAsJSON(users []kafkaquery.User) []cli.Object {
+	objects := make([]cli.Object, 0, len(users))
+	for _, u := range users {
+		var acls []cli.Object
+		for _, a := range u.ACLs {
+			acls = append(acls, cli.Object{
+				"resource_type": a.ResourceType, "name": a.Name, "pattern_type": a.PatternType,
+				"host": a.Host, "operation": a.Operation, "permission": a.Permission,
+			})
+		}
+		objects = append(objects, cli.Object{"name": u.Name, "mechanisms": u.Mechanisms, "acls": acls})
+	}
+	return objects
 }
 
 func (c *command) warnIfUnrestricted() {
