@@ -196,6 +196,13 @@ func (e *Executor) NotStarted(id PartitionID, refusal string) {
 	e.pending = append(e.pending, f.Move)
 }
 
+// Forbidden reports that a policy of the cluster has refused a move of the last step. The answer would stay
+// the same, so the partition is not tried again.
+func (e *Executor) Forbidden(id PartitionID, refusal string) {
+	e.failures[id] = maxAttempts
+	e.NotStarted(id, refusal)
+}
+
 // ThrottleRefused reports that a topic's lists could not be written. It counts as a failure of all the
 // topic's planned copies, so that they keep no others waiting. Call NotStarted for the last step's first.
 func (e *Executor) ThrottleRefused(topic, refusal string) {

@@ -481,6 +481,24 @@ func TestAPartitionThatTheControllerKeepsRefusingIsNamed(t *testing.T) {
 	t.Fatal("the run does not end")
 }
 
+func TestAForbiddenMoveIsTriedOnce(t *testing.T) {
+	c := newCluster(2, 0)
+	c.add("t", 0, 1, 1)
+	e := newModel(t, c, 1).Executor
+	attempts := 0
+	for second := range int64(100) {
+		actions, status := e.Step(time.Unix(second, 0), c)
+		for _, m := range actions.Start {
+			attempts++
+			e.Forbidden(m.ID, "no")
+		}
+		if status.Done && len(status.Blocked) == 1 && attempts == 1 {
+			return
+		}
+	}
+	t.Fatalf("%d attempts", attempts)
+}
+
 func TestRunsEndEvenAfterInterruptionsAndRestarts(t *testing.T) {
 	eachSeed(t, 100, func(t *testing.T, r *rand.Rand) {
 		c := newCluster(3, 0)

@@ -63,7 +63,11 @@ func (b *Balancer) act(ctx context.Context, v *View, executor *balance.Executor,
 		return err // The moves may have started. The next views tell.
 	}
 	for id, refusal := range refusals {
-		executor.NotStarted(id, refusal.Error())
+		if errors.Is(refusal, kerr.PolicyViolation) {
+			executor.Forbidden(id, refusal.Error())
+		} else {
+			executor.NotStarted(id, refusal.Error())
+		}
 	}
 	if err := b.elect(ctx, a.Elect); err != nil {
 		return err
