@@ -84,6 +84,12 @@ func kindOfNextWord(tool string, o *opt.Options, flag string) nameKind {
 	return ""
 }
 
+// namesPipe reports whether the client file is a pipe or a terminal, whose content is for the command itself.
+func namesPipe(o *opt.Options) bool {
+	info, err := os.Stat(o.ValueOr("command-config", ""))
+	return err == nil && !info.Mode().IsRegular()
+}
+
 // completeName returns the topics, groups or profiles that may follow args. Any failure gives none.
 func completeName(env *cli.Env, tool string, args []string, takesValue map[string]bool) []string {
 	flag := ""
@@ -104,7 +110,7 @@ func completeName(env *cli.Env, tool string, args []string, takesValue map[strin
 		return names
 	}
 	isInCluster := takesValue["--bootstrap-server"] && (kind == topicName || kind == groupName)
-	if !isInCluster || env.ApplyProfile(spec, o) != nil {
+	if !isInCluster || namesPipe(o) || env.ApplyProfile(spec, o) != nil {
 		return nil
 	}
 	defaultsToLocalhost := tool == "produce" || tool == "consume" || tool == "lag"

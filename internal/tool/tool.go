@@ -2,7 +2,6 @@ package tool
 
 import (
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -82,7 +81,7 @@ func reportUnknownTool(env *cli.Env, word string) int {
 func runTool(env *cli.Env, t *Tool, args []string) int {
 	env.Name = t.Name
 	env.LoadClientFile = func(path string) (map[string]string, error) {
-		return kclient.LoadProps(io.Discard, path) // The tool reads the file again, and prints its warnings.
+		return kclient.PeekProps(path)
 	}
 	return env.Run(t.Run, args)
 }

@@ -84,10 +84,10 @@ func (env *Env) ApplyProfile(s *opt.Spec, o *opt.Options) error {
 }
 
 // TakeAddressFromFile sets an absent address option to the bootstrap.servers of the file that another option
-// names. It leaves a pipe alone, because the tool has yet to read it.
+// names.
 func (env *Env) TakeAddressFromFile(o *opt.Options, addressOption, fileOption string) {
 	file := o.ValueOr(fileOption, "")
-	if o.Has(addressOption) || env.LoadClientFile == nil || !isRegularFile(file) {
+	if o.Has(addressOption) || env.LoadClientFile == nil || file == "" {
 		return
 	}
 	settings, err := env.LoadClientFile(file)

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/config/schema"
@@ -23,6 +24,31 @@ func LoadProps(warnings io.Writer, path string) (Props, error) {
 	p, err := ReadUnresolvedProps(warnings, path)
 	p.resolveReferences(warnings, path+": ")
 	return p, err
+}
+
+// peeked holds, by path, what PeekProps has taken from a pipe, until the next read of that path.
+var peeked sync.Map
+
+// PeekProps is LoadProps for a file that the tool will load again, which may be a pipe. It leaves the
+// warnings to that second call.
+func PeekProps(path string) (Props, error) {
+	data, err := readFile(path)
+	if err != nil {
+		return nil, err
+	}
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+		peeked.Store(path, data)
+	}
+	p, err := ParseProps(io.Discard, path, data)
+	p.resolveReferences(io.Discard, "")
+	return p, err
+}
+
+func readFile(path string) ([]byte, error) {
+	if data, found := peeked.LoadAndDelete(path); found {
+		return data.([]byte), nil
+	}
+	return schema.ReadFile(path)
 }
 
 // LoadOptionalProps is LoadProps for the value of an option that may be absent. An empty path gives no
@@ -67,7 +93,7 @@ func (p Props) resolveReferences(warnings io.Writer, prefix string) {
 // ReadUnresolvedProps reads a properties file without resolving references to config providers. It warns
 // about trailing comments, repeated keys and values that no client accepts, and gives their line numbers.
 func ReadUnresolvedProps(warnings io.Writer, path string) (Props, error) {
-	data, err := schema.ReadFile(path)
+	data, err := readFile(path)
 	if err != nil {
 		return nil, err
 	}
