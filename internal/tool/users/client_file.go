@@ -54,10 +54,21 @@ func (c *command) withClientFile(ctx context.Context, mechanism string, change f
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	if err := change(); err != nil {
-		return fmt.Errorf("%w\nDiscard the new client file, unless a login with it works", err)
+		return c.withdrawClientFile(err)
 	}
 	c.awaitLogin(ctx, file)
 	return nil
+}
+
+// withdrawClientFile removes a file that cannot work, which would keep the command from being run again.
+func (c *command) withdrawClientFile(cause error) error {
+	switch {
+	case c.passwordMayBeStored:
+		return fmt.Errorf("%w\nDiscard the new client file, unless a login with it works", cause)
+	case c.options.Has("output"):
+		return errors.Join(cause, os.Remove(c.options.ValueOr("output", "")))
+	}
+	return fmt.Errorf("%w\nDiscard the new client file", cause)
 }
 
 func (c *command) ownProtocol() string {

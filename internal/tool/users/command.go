@@ -76,6 +76,8 @@ type command struct {
 	client   *kgo.Client
 	brokers  []kmsg.MetadataResponseBroker
 	before   kafkaquery.UserList
+
+	passwordMayBeStored bool
 }
 
 // Run is `kalda users`.

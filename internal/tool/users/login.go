@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"golang.org/x/term"
 
 	"github.com/kalda/kalda/internal/clock"
@@ -100,7 +101,11 @@ func (c *command) storePassword(ctx context.Context, names ...string) error {
 		login := kadm.UpsertSCRAM{
 			User: c.name, Mechanism: mechanisms[name], Iterations: iterations, Password: c.password,
 		}
-		if err := c.alterLogin(ctx, nil, []kadm.UpsertSCRAM{login}); err != nil {
+		err := c.alterLogin(ctx, nil, []kadm.UpsertSCRAM{login})
+		if !errors.Is(err, kerr.ClusterAuthorizationFailed) {
+			c.passwordMayBeStored = true
+		}
+		if err != nil {
 			return fmt.Errorf("cannot store the password for %s: %w", name, err)
 		}
 	}
