@@ -97,6 +97,23 @@ func TestJSON_ListingsAndDescriptions(t *testing.T) {
 	}
 }
 
+func TestJSON_WithoutACluster(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const settings = "process.roles=broker\nnode.id=7\nlog.dirs=data\n" +
+		"controller.listener.names=CONTROLLER\ncontroller.quorum.voters=1@127.0.0.1:9093\n"
+	if err := os.WriteFile("node", []byte(settings), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	expectOutput(t, "storage info -c node --json", "", `"metadata": null.*does not exist.*exit 1`)
+	expectOutput(t, "storage format -c node -t AAECAwQFBgcICQoLDA0ODw", "", "exit 0")
+	expectJSON(t, "storage info -c node", `"cluster_id":"AAEC.*"node_id":7.*"problems":\[\]`)
+	for _, tool := range []string{"storage", "features"} {
+		expectJSON(t, tool+" version-mapping --release-version 3.9", `^\[{"level":21,"level_name":"3.9-IV0"`)
+		expectJSON(t, tool+" feature-dependencies --feature eligible.leader.replicas.version=1",
+			`"requires":\[{"level":23,`)
+	}
+}
+
 func TestJSON_StreamsAndShareGroups(t *testing.T) {
 	b := " -b " + newStreamsCluster(t).address
 	expectOutput(t, "share-groups --group s --reset-offsets --topic in --to-offset 2 --execute"+b, "", "NEW-OFFSET")

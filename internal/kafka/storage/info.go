@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -14,40 +15,54 @@ import (
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
+// DirInfo is what kafka-storage info finds in one directory.
+type DirInfo struct {
+	Path       string
+	Properties *logdir.Properties // nil if they cannot be read
+	Problems   []string
+}
+
+// DescribeDirs reads a node's directories, and compares each with the first formatted one.
+func DescribeDirs(fsys vfs.FS, n *Node) (dirs []DirInfo) {
+	var first *logdir.Properties
+	for _, dir := range n.sortedDirs() {
+		p, problem := readPropertiesForInfo(fsys, dir)
+		var problems []string
+		switch {
+		case p == nil:
+			problems = append(problems, problem)
+		case first == nil:
+			first = p
+		case p.ClusterID != first.ClusterID:
+			problems = append(problems, "Mismatched cluster IDs between storage directories.")
+		case p.NodeID != first.NodeID:
+			problems = append(problems, "Mismatched node IDs between storage directories.")
+		}
+		if p != nil && p.Version == 0 {
+			problems = append(problems, "The kafka configuration file appears to be for a cluster in KRaft mode, but the directories are formatted for legacy mode.")
+		}
+		dirs = append(dirs, DirInfo{dir, p, problems})
+	}
+	return dirs
+}
+
 // Info describes the directories as kafka-storage info does, and reports whether they are free of problems.
 func Info(fsys vfs.FS, n *Node, out io.Writer) bool {
 	var found, problems []string
-	var last, first *logdir.Properties
-	for _, dir := range n.sortedDirs() {
-		p, problem := readPropertiesForInfo(fsys, dir)
-		if problem != "" {
-			problems = append(problems, problem)
+	var first *logdir.Properties
+	for _, dir := range DescribeDirs(fsys, n) {
+		if dir.Properties != nil || slices.Contains(dir.Problems, dir.Path+" is not formatted.") {
+			found = append(found, dir.Path)
 		}
-		if p == nil {
-			if problem == dir+" is not formatted." {
-				found = append(found, dir)
-			}
-			continue
-		}
-		found = append(found, dir)
-		if first == nil {
-			first = p
-		} else if p.ClusterID != first.ClusterID {
-			problems = append(problems, "Mismatched cluster IDs between storage directories.")
-		} else if p.NodeID != first.NodeID {
-			problems = append(problems, "Mismatched node IDs between storage directories.")
-		}
-		if p.Version == 0 {
-			problems = append(problems, "The kafka configuration file appears to be for a cluster in KRaft mode, but the directories are formatted for legacy mode.")
-		}
-		last = p
+		first = cmp.Or(first, dir.Properties)
+		problems = append(problems, dir.Problems...)
 	}
 	if len(n.sortedDirs()) == 0 {
 		fmt.Fprintln(out, "No directories specified.")
 		return true
 	}
 	printList(out, found, "Found log directory:", "Found log directories:")
-	if last != nil {
+	if first != nil {
 		fmt.Fprintf(out, "Found metadata: %s\n\n", describeProperties(first))
 	}
 	printList(out, slices.Compact(problems), "Found problem:", "Found problems:")

@@ -37,14 +37,20 @@ func Features(env *cli.Env, args []string) int {
 		{
 			Name: "version-mapping", Spec: &opt.Spec{
 				About: "Look up the corresponding features for a given metadata version.",
-				Flags: []opt.Flag{opt.Value("release-version", "version", "The release to look up (default: the latest).")},
+				Flags: []opt.Flag{
+					cli.JSONFlag(),
+					opt.Value("release-version", "version", "The release to look up (default: the latest)."),
+				},
 			},
 			Run: VersionMapping,
 		},
 		{
 			Name: "feature-dependencies", Spec: &opt.Spec{
 				About: "Look up dependencies for a given feature version.",
-				Flags: []opt.Flag{opt.Values("feature", "name=level", "The feature level to look up. Repeatable.")},
+				Flags: []opt.Flag{
+					cli.JSONFlag(),
+					opt.Values("feature", "name=level", "The feature level to look up. Repeatable."),
+				},
 			},
 			Required: []string{"feature"},
 			Run:      FeatureDependencies,

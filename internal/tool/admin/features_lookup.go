@@ -56,6 +56,13 @@ func VersionMapping(env *cli.Env, o *opt.Options) int {
 			strings.Join(meta.MetadataVersionNames(), ", "))
 		return 1
 	}
+	if env.WantsJSON() {
+		env.AddJSON(featureAsJSON(meta.FeatureMetadata, mv))
+		for _, f := range featureNames() {
+			env.AddJSON(featureAsJSON(f, defaultLevel(f, mv)))
+		}
+		return 0
+	}
 	fmt.Fprintf(env.Out, "metadata.version=%d (%s)\n", mv, name)
 	for _, f := range featureNames() {
 		fmt.Fprintf(env.Out, "%s=%d\n", f, defaultLevel(f, mv))
@@ -95,6 +102,10 @@ func printDependencies(env *cli.Env, spec string) error {
 	case level < r.Min || level > r.Max:
 		return fmt.Errorf("Feature level %d is not supported for feature %s", level, name)
 	}
+	if env.WantsJSON() {
+		env.AddJSON(featureAsJSON(name, level))
+		return nil
+	}
 	if requiredVersion := meta.RequiredMetadataVersion(name, level); requiredVersion > 0 {
 		fmt.Fprintf(env.Out, "%s requires:\n    %s=%d (%s)\n", label, meta.FeatureMetadata, requiredVersion,
 			meta.MetadataVersionName(requiredVersion))
@@ -102,4 +113,15 @@ func printDependencies(env *cli.Env, spec string) error {
 	}
 	fmt.Fprintf(env.Out, "%s has no dependencies.\n", label)
 	return nil
+}
+
+func featureAsJSON(name string, level int16) cli.Object {
+	levelName := strconv.Itoa(int(level))
+	var requires []cli.Object
+	if name == meta.FeatureMetadata {
+		levelName = meta.MetadataVersionName(level)
+	} else if version := meta.RequiredMetadataVersion(name, level); version > 0 {
+		requires = append(requires, featureAsJSON(meta.FeatureMetadata, version))
+	}
+	return cli.Object{"name": name, "level": level, "level_name": levelName, "requires": requires}
 }

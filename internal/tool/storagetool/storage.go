@@ -26,7 +26,7 @@ func Storage(env *cli.Env, args []string) int {
 		{
 			Name: "info", Spec: &opt.Spec{
 				About: "Get information about the Kafka log directories on this node.",
-				Flags: []opt.Flag{config},
+				Flags: []opt.Flag{config, cli.JSONFlag()},
 			},
 			Required: []string{"config"},
 			Run:      storageInfo,
@@ -44,14 +44,14 @@ func Storage(env *cli.Env, args []string) int {
 		{
 			Name: "version-mapping", Spec: &opt.Spec{
 				About: "Show the features that belong to a release.",
-				Flags: []opt.Flag{release},
+				Flags: []opt.Flag{release, cli.JSONFlag()},
 			},
 			Run: admin.VersionMapping,
 		},
 		{
 			Name: "feature-dependencies", Spec: &opt.Spec{
 				About: "Show what feature levels depend on.",
-				Flags: []opt.Flag{feature},
+				Flags: []opt.Flag{feature, cli.JSONFlag()},
 			},
 			Required: []string{"feature"},
 			Run:      admin.FeatureDependencies,
@@ -97,10 +97,29 @@ func storageInfo(env *cli.Env, o *opt.Options) int {
 		fmt.Fprintln(env.Err, err)
 		return 1
 	}
+	if env.WantsJSON() {
+		addDirsAsJSON(env, storage.DescribeDirs(vfs.OS(), &n))
+		return 0
+	}
 	if !storage.Info(vfs.OS(), &n, env.Out) {
 		return 1
 	}
 	return 0
+}
+
+func addDirsAsJSON(env *cli.Env, dirs []storage.DirInfo) {
+	for _, dir := range dirs {
+		object := cli.Object{"path": dir.Path, "metadata": nil, "problems": dir.Problems}
+		if p := dir.Properties; p != nil {
+			object["metadata"] = cli.Object{
+				"cluster_id": p.ClusterID, "node_id": p.NodeID, "directory_id": p.DirectoryID, "version": p.Version,
+			}
+		}
+		if len(dir.Problems) > 0 {
+			env.MarkIncomplete()
+		}
+		env.AddJSON(object)
+	}
 }
 
 func storageFormat(env *cli.Env, o *opt.Options) int {
