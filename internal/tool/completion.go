@@ -147,7 +147,7 @@ func unlistedWords(tool string) []string {
 		"kubernetes":             "kafka zookeeper before-upgrade after-upgrade",
 		"mirror":                 "status promote failover",
 		"zkCleanup":              "--config -n",
-		"zkCli":                  "--config -server -timeout -r -client-configuration -waitforconnection --strict",
+		"zkCli":                  "--config -server -timeout -r -client-configuration -waitforconnection --strict --json",
 		"zkServer":               "--config " + actions,
 		"zkSnapShotToolkit":      "--config -d -json",
 		"zkTxnLogToolkit":        "--config",

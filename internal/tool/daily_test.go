@@ -161,6 +161,32 @@ func TestJSON_FromZooKeeper(t *testing.T) {
 	expectJSON(t, "acls --list --authorizer-properties zookeeper.connect="+connect, `^\[\]$`)
 }
 
+func TestJSON_Znodes(t *testing.T) {
+	connect, _ := idleCluster(t)
+	shell := "zkCli -server " + connect + " "
+	for _, line := range []string{"create /a text", "create /a/null", "create /b", "set -b /b /wA="} {
+		expectOutput(t, shell+line, "", "exit 0")
+	}
+	for line, want := range map[string]string{
+		"ls /a":       `[{"path":"/a/null"}]`,
+		"ls /b":       `[]`,
+		"ls -R /a":    `[{"path":"/a"},{"path":"/a/null"}]`,
+		"get /a":      `"data":"text"`,
+		"get /a/null": `"data":null`,
+		"get /b":      `"data_base64":"/wA="`,
+		"stat /a":     `"num_children":1`,
+		"getAcl /a":   `"permissions":"cdrwa"`,
+	} {
+		out, errs, code := runKalda(t, "", strings.Fields("kalda "+shell+"--json "+line)...)
+		compact := strings.Join(strings.Fields(out), "")
+		if code != 0 || !json.Valid([]byte(out)) || !strings.Contains(compact, want) {
+			t.Errorf("%s: exit code %d, no %s in\n%s%s", line, code, want, out, errs)
+		}
+	}
+	expectOutput(t, shell+"--json stat /missing", "", "does not exist.*exit 1")
+	expectOutput(t, shell+"--json delete /b", "", "--json needs.*exit 1")
+}
+
 func TestSavedProfilesAndCompletion(t *testing.T) {
 	address, home := startDefaultNode(t), t.TempDir()
 	t.Setenv("XDG_CONFIG_HOME", home)

@@ -32,6 +32,7 @@ type flags struct {
 	server, clientConfigFile                  string
 	timeout                                   time.Duration
 	readOnly, waitForConnection, strict, help bool
+	json                                      bool
 	// the command to run and its arguments; empty to read commands from the input
 	command []string
 	// all values of each option; the fields above have the last
@@ -68,6 +69,8 @@ func parseFlags(args []string) (f flags, err error) {
 			f.help = true
 		case arg == "-strict" || arg == "--strict":
 			f.strict = true
+		case arg == "--json":
+			f.json = true
 		case arg == "-r":
 			f.readOnly = true
 		case arg == "-waitforconnection":
@@ -102,6 +105,13 @@ func Main(streams Streams, args []string) int {
 	if f.help {
 		s.printUsage()
 		return 0
+	}
+	if f.json {
+		if len(f.command) == 0 || jsonQueries[f.command[0]] == nil {
+			fmt.Fprintln(s.errOut, jsonUsage)
+			return exitFailed
+		}
+		s.jsonOut, s.out, s.strict = s.out, s.errOut, true
 	}
 	s.cfg = zkclient.Config{SessionTimeout: f.timeout, ReadOnly: f.readOnly, OnEvent: s.onEvent}
 	if s.cfg.Security, err = zkclient.LoadToolSecurity(streams.JVMFlags, f.clientConfigFile); err != nil {

@@ -26,7 +26,8 @@ const (
 type shell struct {
 	ctx           context.Context
 	out, errOut   io.Writer
-	version       string // the output of the version command
+	jsonOut       io.Writer // nil without --json
+	version       string    // the output of the version command
 	cfg           zkclient.Config
 	connectString string // the connect string as it was given, for the prompt
 	session       *zkclient.Session
@@ -160,6 +161,9 @@ func (s *shell) dispatch(words []string) error {
 		return errUsage
 	}
 	c.spec.resolveRepeats(s.errOut, p)
+	if s.jsonOut != nil {
+		return s.runAsJSON(p)
+	}
 	return c.run(s, p)
 }
 
