@@ -114,6 +114,19 @@ func TestJSON_WithoutACluster(t *testing.T) {
 	}
 }
 
+func TestStorageInfo_InZooKeeperMode(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for name, content := range map[string]string{
+		"node":            "broker.id=1\nzookeeper.connect=127.0.0.1:2181\nlog.dirs=.\n",
+		"meta.properties": "version=0\nbroker.id=1\ncluster.id=AAECAwQFBgcICQoLDA0ODw\n",
+	} {
+		if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	expectOutput(t, "storage info -c node", "", "broker.id=1.*exit 0")
+}
+
 func TestJSON_StreamsAndShareGroups(t *testing.T) {
 	b := " -b " + newStreamsCluster(t).address
 	expectOutput(t, "share-groups --group s --reset-offsets --topic in --to-offset 2 --execute"+b, "", "NEW-OFFSET")

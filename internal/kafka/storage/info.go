@@ -38,7 +38,7 @@ func DescribeDirs(fsys vfs.FS, n *Node) (dirs []DirInfo) {
 		case p.NodeID != first.NodeID:
 			problems = append(problems, "Mismatched node IDs between storage directories.")
 		}
-		if p != nil && p.Version == 0 {
+		if p != nil && p.Version == 0 && !n.ZooKeeper {
 			problems = append(problems, "The kafka configuration file appears to be for a cluster in KRaft mode, but the directories are formatted for legacy mode.")
 		}
 		dirs = append(dirs, DirInfo{dir, p, problems})
