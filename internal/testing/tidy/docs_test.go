@@ -96,6 +96,32 @@ func checkLinks(r *repo) (out []complaint) {
 	return out
 }
 
+// checkManualLinks: a page for users does not send its reader to the contributors' pages.
+func checkManualLinks(r *repo) (out []complaint) {
+	for _, s := range r.markdown() {
+		if !isForUsers(s.path) {
+			continue
+		}
+		for _, l := range prose(s.text) {
+			for _, m := range link.FindAllStringSubmatch(l.text, -1) {
+				file, _, _ := strings.Cut(m[1], "#")
+				if strings.HasPrefix(path.Join(s.dir(), file)+"/", "docs/dev/") {
+					why := "link " + m[1] + ": docs/dev is for contributors; state the fact here"
+					out = append(out, complaint{s.path, l.n, why})
+				}
+			}
+		}
+	}
+	return out
+}
+
+func isForUsers(page string) bool {
+	if strings.HasPrefix(page, "docs/dev/") || strings.HasPrefix(page, "docs/adr/") {
+		return false
+	}
+	return page == "README.md" || page == "CHANGELOG.md" || strings.HasPrefix(page, "docs/")
+}
+
 func (r *repo) dead(s *source, target string) string {
 	if strings.Contains(target, "://") || strings.HasPrefix(target, "mailto:") {
 		return ""

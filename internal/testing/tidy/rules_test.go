@@ -61,6 +61,8 @@ func TestRules_CatchWhatTheyAreFor(t *testing.T) {
 		{"two titles", checkTitles, "README.md", "# a\n\n# b\n", "2 titles"},
 		{"dead link", checkLinks, "docs/a.md", "# a\n[b](b.md)\n", "no such file"},
 		{"dead anchor", checkLinks, "docs/a.md", "# a\n[b](#c)\n", "no such heading"},
+		{"guide links to dev", checkManualLinks, "docs/how-to/a.md", "[b](../dev/b.md#c)", "contributors"},
+		{"README links to dev", checkManualLinks, "README.md", "[b](docs/dev)", "contributors"},
 		{"citation in Go", checkCitations, "docs/a.go", "package a // See adr/README.md and b.md 3.1.", "file b.md"},
 		{"citation in test data", checkCitations, "a/testdata/a.txt", "c.md\n# (docs/adr/README.md, b.md)", ":2: cites"},
 		{"reminder", checkReminders, "internal/kafka/wire/a.go", "package wire // TO" + "DO later\n", "a reminder"},

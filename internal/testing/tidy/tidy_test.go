@@ -21,6 +21,7 @@ var rules = []struct {
 	{"PackageComments", checkPackageComments},
 	{"MarkdownTitles", checkTitles},
 	{"MarkdownLinks", checkLinks},
+	{"ManualStandsAlone", checkManualLinks},
 	{"CitedFilesExist", checkCitations},
 	{"RemindersNameAnIssue", checkReminders},
 	{"DecisionsAreIndexed", checkDecisions},
