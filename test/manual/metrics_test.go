@@ -3,6 +3,7 @@
 package manual
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"os"
@@ -36,11 +37,12 @@ func TestMetricsPage(t *testing.T) {
 	}
 }
 
-// metricsTable has a row for each family of a scrape, except those that every Go program has.
+// metricsTable lists the families of a scrape, except those that every Go program has. Families with the same
+// type and meaning share a row.
 func metricsTable(scrape string) string {
 	family := regexp.MustCompile(`(?m)^# HELP ((?:kafka|kalda)_\w+) (.*)\n# TYPE \w+ (\w+)\n((?:\w.*\n)*)`)
 	label := regexp.MustCompile(`[{,](\w+)="`)
-	var rows []string
+	byMeaning := map[string]metricRow{}
 	for _, match := range family.FindAllStringSubmatch(scrape, -1) {
 		name, help, kind, series := match[1], match[2], match[3], match[4]
 		var labels []string
@@ -48,8 +50,35 @@ func metricsTable(scrape string) string {
 			labels = append(labels, found[1])
 		}
 		slices.Sort(labels)
-		rows = append(rows, fmt.Sprintf("| `%s` | %s | %s | %s |\n", name, kind, strings.Join(slices.Compact(labels), ", "), help))
+		row := byMeaning[kind+help]
+		row.kind, row.help = kind, help
+		row.names = append(row.names, "`"+name+"`")
+		row.labels = append(row.labels, strings.Join(slices.Compact(labels), ", "))
+		byMeaning[kind+help] = row
+	}
+	var rows []string
+	for _, row := range byMeaning {
+		rows = append(rows, row.markdown())
 	}
 	slices.Sort(rows)
 	return strings.Join(rows, "")
+}
+
+type metricRow struct {
+	kind, help string
+	names      []string
+	labels     []string // for each name
+}
+
+// markdown prints the labels once if all names have the same.
+func (r metricRow) markdown() string {
+	labels := r.labels[0]
+	if slices.ContainsFunc(r.labels, func(other string) bool { return other != labels }) {
+		var each []string
+		for _, list := range r.labels {
+			each = append(each, cmp.Or(list, "none"))
+		}
+		labels = strings.Join(each, "; ")
+	}
+	return fmt.Sprintf("| %s | %s | %s | %s |\n", strings.Join(r.names, "; "), r.kind, labels, r.help)
 }
