@@ -43,7 +43,9 @@ func metricsTable(scrape string) string {
 	family := regexp.MustCompile(`(?m)^# HELP ((?:kafka|kalda)_\w+) (.*)\n# TYPE \w+ (\w+)\n((?:\w.*\n)*)`)
 	label := regexp.MustCompile(`[{,](\w+)="`)
 	byMeaning := map[string]metricRow{}
-	for _, match := range family.FindAllStringSubmatch(scrape, -1) {
+	families := family.FindAllStringSubmatch(scrape, -1)
+	slices.SortFunc(families, func(a, b []string) int { return strings.Compare(a[1], b[1]) })
+	for _, match := range families {
 		name, help, kind, series := match[1], match[2], match[3], match[4]
 		var labels []string
 		for _, found := range label.FindAllStringSubmatch(series, -1) {
