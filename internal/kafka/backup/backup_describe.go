@@ -38,18 +38,23 @@ func (b *backupRun) noteAbsent(topic string) {
 	b.repo.noticef("topic %s is deleted; only earlier backups can hold it", topic)
 }
 
-// keepHidden accounts for the base's topics that the cluster no longer shows. One that still exists stays as
-// the base has it, and is not whole.
-func (b *backupRun) keepHidden(ctx context.Context, cluster source.Cluster) {
+// keepHidden accounts for the base's topics that the cluster no longer shows. One that may still exist stays
+// as the base has it, and is not whole.
+func (b *backupRun) keepHidden(ctx context.Context, cluster source.Cluster) error {
 	shown := map[string]bool{}
 	for _, t := range cluster.Topics {
 		shown[t.Name] = true
 	}
 	for _, t := range b.base.Topics {
+		isGivenUp := b.Exclude != nil && b.Exclude(t.Name) // Even _schemas can be, once it is hidden.
+		if shown[t.Name] || isGivenUp {
+			continue
+		}
+		hidden, err := source.MayBeHidden(ctx, b.client, t.Name, t.ID)
 		switch {
-		case shown[t.Name]:
-		case b.Exclude != nil && b.Exclude(t.Name): // Even _schemas can be given up once it is hidden.
-		case !source.IsHidden(ctx, b.client, t.ID):
+		case err != nil:
+			return fmt.Errorf("ask whether topic %s is deleted: %w", t.Name, err)
+		case !hidden:
 			b.noteAbsent(t.Name)
 		case !b.selects(t.Name) && t.Name != schemalog.Topic:
 			b.keepUnselected(t.Name)
@@ -63,6 +68,7 @@ func (b *backupRun) keepHidden(ctx context.Context, cluster source.Cluster) {
 			b.manifest.Topics = append(b.manifest.Topics, t)
 		}
 	}
+	return nil
 }
 
 func (b *backupRun) selects(topic string) bool { return b.Topics == nil || b.Topics(topic) }
@@ -123,7 +129,9 @@ func (b *backupRun) describeTopics(ctx context.Context, cluster source.Cluster,
 	if b.Topics == nil && isEmpty && slices.ContainsFunc(cluster.Topics, isExcluded) {
 		return nil, nil, errors.New("--exclude-topics leaves no topic")
 	}
-	b.keepHidden(ctx, cluster)
+	if err := b.keepHidden(ctx, cluster); err != nil {
+		return nil, nil, err
+	}
 	settings, settingsErr := source.Settings(ctx, b.client, names)
 	topics = b.leaveOutRenamedRestores(topics, settings)
 	for _, t := range topics {

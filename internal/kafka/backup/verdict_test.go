@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/kalda/kalda/internal/format/backupfile"
 	"github.com/kalda/kalda/internal/kafka/backup"
@@ -334,4 +335,22 @@ func TestRestore_UntilHeedsTheFaultsOfLaterBackups(t *testing.T) {
 			r.restore(backup.RestoreOptions{Prefix: "late-", Until: late}, 0)
 		})
 	}
+}
+
+func TestBackup_TellsHiddenFromDeletedWithoutALookupByID(t *testing.T) {
+	run(t, func(r *rig) {
+		old := r.Client(kgo.MaxVersions(kversion.V2_8_0()))
+		r.createWithARecord("t", "denied", "gone")
+		r.backup()
+		r.deleteTopic("gone")
+		acl := kadm.NewACLs().Topics("denied").Allow("User:other").Operations(kadm.OpRead)
+		_, err := r.Admin().CreateACLs(r.t.Context(), acl.ResourcePatternType(kadm.ACLPatternLiteral))
+		r.must(err)
+		time.Sleep(time.Second)
+		_, err = r.repo().Backup(r.t.Context(), old, backup.Options{})
+		r.must(err)
+		r.equal(len(r.problems), 1)
+		r.mentions(r.problems, "denied", "hidden")
+		r.mentions(r.notices, "topic gone is deleted")
+	}, authorizer[0], "allow.everyone.if.no.acl.found=true")
 }
