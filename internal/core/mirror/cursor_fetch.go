@@ -31,6 +31,9 @@ type Response struct {
 	// PurgedEnd, if the leader has told it after this response, is an offset from which no tombstone or marker
 	// has expired.
 	PurgedEnd *int64
+	// ExpiresBySegment means that the broker may predate Kafka 3.1 (KIP-534). Its tombstones then expire by the
+	// age of their segments, and not by the time since the cleaner first saw them.
+	ExpiresBySegment bool
 }
 
 // Step is what a response adds to the copy. Offsets between From and the new position that no batch covers

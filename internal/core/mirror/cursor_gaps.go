@@ -14,7 +14,9 @@ import (
 //
 //  1. The cursor has watched the settings and the leader since before the gap's records were committed, and
 //     no tombstone can have expired in that time. A first copy counts from its start, since a replica removes
-//     a key's values when the tombstone's time begins to run.
+//     a key's values when the tombstone's time begins to run. Before Kafka 3.1 that time may have run out
+//     already, so that two passes of the cleaner remove both. A mirror audits such a first copy. A backup has
+//     no audit and accepts the proof, since it could otherwise copy no compacted topic of such a source.
 //  2. The leader says that it has purged no tombstone or marker from there on. Only Kalda does.
 //  3. An Audit compares the two logs afterwards.
 
@@ -92,6 +94,10 @@ func (c *Cursor) checkCompaction(run batchRun, r Response) *Stop {
 			time.Duration(behindMs)*time.Millisecond, c.Retention.DeleteRetentionMs, max(run.firstAbsent, c.copyEnd))
 	}
 	harmless := c.watch.covers(fromMs, r.ReceivedMs)
+	mayMissOldTombstones := r.ExpiresBySegment && c.isFilling() && c.Retention.Compacted
+	if mayMissOldTombstones && c.Audited {
+		harmless = false
+	}
 	if r.PurgedEnd != nil { // The leader also knows of a change that came and went between two looks.
 		harmless = *r.PurgedEnd <= run.firstAbsent
 	}

@@ -76,3 +76,17 @@ func TestPendingAuditLetsNoLaggingCopyPassAGap(t *testing.T) {
 		t.Errorf("cause %q at %+v, want a stop before the gap", cause, c.Position())
 	}
 }
+
+func TestFirstCopyFromBeforeKafka31IsAuditedIfItCanBe(t *testing.T) {
+	for audited, want := range map[bool]int64{true: 6, false: 0} {
+		l := newModelLog(3, 3, 3)
+		l.before31 = true
+		c := NewCursor(Position{}, compactedHourly, 0, false)
+		c.Audited = audited
+		l.fetch(c, 1)
+		l.compactAway(1)
+		if cause, _ := l.drain(c); cause != "" || c.Position().Unverified != want {
+			t.Errorf("audited %v: cause %q at %+v", audited, cause, c.Position())
+		}
+	}
+}

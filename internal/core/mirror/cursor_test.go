@@ -19,6 +19,7 @@ type modelLog struct {
 	nowMs      int64
 	written    int
 	purgedEnd  *int64 // nil for Apache Kafka
+	before31   bool   // see Response.ExpiresBySegment
 }
 
 func newModelLog(sizes ...int) *modelLog {
@@ -72,6 +73,7 @@ func (l *modelLog) response(offset int64, batches int) Response {
 		}
 	}
 	r.PurgedEnd = l.purgedEnd
+	r.ExpiresBySegment = l.before31
 	r.Exhaustive = len(r.Batches) == 0 && batches > 0
 	r.Batches, r.Damage = VerifyFetched(r.Batches)
 	return r

@@ -55,6 +55,7 @@ func (r *response) decode(resp *kmsg.FetchResponse) {
 			got := part{err: kerr.ErrorForCode(p.ErrorCode)}
 			got.SentMs, got.ReceivedMs = r.sent.UnixMilli(), r.received.UnixMilli()
 			got.LogStart, got.HighWatermark = p.LogStartOffset, p.HighWatermark
+			got.ExpiresBySegment = r.byName // Both changed in Kafka 3.1.
 			got.Batches, got.Damage = mirror.VerifyFetched(p.RecordBatches)
 			alone := r.bytes > 0 && len(p.RecordBatches) == r.bytes
 			if alone && len(got.Batches) == 0 && got.Damage == nil {
