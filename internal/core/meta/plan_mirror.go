@@ -57,3 +57,20 @@ func checkMirrorChange(topic string, from, to mirrortag.Setting) Failure {
 	}
 	return failf(kerr.PolicyViolation, "%s cannot be changed in this way. %s", mirrortag.Key, from.Explain(topic))
 }
+
+// checkNoMirrorNeeds refuses the deletion of mirrorlog.Topic while a mirror remains, which would forget its
+// stops and its pending audits. A topic that the mirrors cannot read may be deleted, because no failover
+// works until it is gone.
+func (p *Planner) checkNoMirrorNeeds(journal *Topic, alsoDeleted func(UUID) bool) Failure {
+	isOffline := slices.ContainsFunc(journal.Partitions, func(n *Partition) bool { return n.Leader == NoNode })
+	if isOffline || len(journal.Partitions) < mirrorlog.Partitions {
+		return Failure{}
+	}
+	for t := range p.Image.Topics() {
+		if p.Image.Mirror(t.Name).State != mirrortag.None && !alsoDeleted(t.ID) {
+			return failf(kerr.InvalidRequest, "%s cannot be deleted while a topic is a mirror: it records which copies have stopped. Promote or delete the mirrored topics first.",
+				journal.Name)
+		}
+	}
+	return Failure{}
+}

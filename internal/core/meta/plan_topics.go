@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/mirrorlog"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
@@ -335,6 +336,8 @@ func (p *Planner) DeleteTopics(refs []TopicRef) (recs [][]byte, results []TopicR
 			r.Failure = failf(kerr.InvalidRequest, "The provided topic name maps to an ID that was already supplied.")
 		case p.Rules.Topics.Protects(t.Name): // The message has no name, which a client with the id may not know.
 			r.Failure = violation("protected.pattern", "This topic cannot be deleted")
+		case t.Name == mirrorlog.Topic:
+			r.Failure = p.checkNoMirrorNeeds(t, func(id UUID) bool { return requestedBy[id] != 0 })
 		default:
 			r.Failure = p.checkNotNeeded(t)
 		}

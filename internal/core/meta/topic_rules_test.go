@@ -7,6 +7,8 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/mirrorlog"
+	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
@@ -129,5 +131,42 @@ func TestRulesForPartitionsAndDeletion(t *testing.T) {
 	} {
 		recs, results := p.DeleteTopics([]meta.TopicRef{ref})
 		expectRule(t, rule, recs, results[0].Failure)
+	}
+}
+
+func TestTheMirrorsTopicStaysWhileAMirrorCanUseIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		partitions                     int32
+		promoted, offline, alsoDeleted bool
+		want                           kerr.Code
+	}{
+		"in use":             {partitions: 2, want: kerr.InvalidRequest},
+		"after a promotion":  {partitions: 2, promoted: true},
+		"with the last copy": {partitions: 2, alsoDeleted: true},
+		"offline":            {partitions: 2, offline: true},
+		"made by a client":   {partitions: 1},
+	} {
+		p := ruledPlanner(t)
+		recs, created := p.CreateTopics([]meta.NewTopic{sized(mirrorlog.Topic, c.partitions, 1, "")})
+		if !c.promoted {
+			setting := mirrortag.Setting{State: mirrortag.Mirroring, Source: mirrortag.Source{Cluster: "source"}}
+			recs = append(recs, record.AppendMetadata(nil, &record.Config{
+				ResourceType: int8(meta.ConfigTopic), ResourceName: "old",
+				Name: mirrortag.Key, Value: new(setting.String()),
+			}, 0))
+		}
+		if c.offline {
+			change := record.NewPartitionChange()
+			change.TopicID, change.Leader = created[0].ID, meta.NoNode
+			recs = append(recs, record.AppendMetadata(nil, change, 0))
+		}
+		commitPlan(t, p, recs)
+		refs := []meta.TopicRef{{Name: mirrorlog.Topic}}
+		if c.alsoDeleted {
+			refs = append(refs, meta.TopicRef{Name: "old"})
+		}
+		if _, results := p.DeleteTopics(refs); results[0].Code != c.want {
+			t.Errorf("%s: %+v", name, results[0])
+		}
 	}
 }
