@@ -75,6 +75,7 @@ func controllerConfig(c *config.Server, id identity) controller.Config {
 		},
 		Broker:                c.Broker,
 		FastFailover:          c.Bool(setting.KaldaFastFailoverEnable),
+		Balancer:              c.Bool(setting.KaldaBalancerEnable),
 		SessionTimeout:        c.Duration(setting.BrokerSessionTimeoutMs),
 		MaxIdle:               cmp.Or(c.Duration(setting.MetadataMaxIdleIntervalMs), disabled),
 		RebalanceInterval:     c.Duration(setting.LeaderImbalanceCheckIntervalSeconds),

@@ -238,3 +238,28 @@ func TestSmallChangesOfSizeAtTheDiskLimitMoveNothing(t *testing.T) {
 	}
 	m.wantLoop(LoopIdle, 4) // 16 replicas of 503 bytes fit, and 17 do not.
 }
+
+func TestLeftoverThrottlesAreThoseOfALoopsFinishedMoves(t *testing.T) {
+	moving := Partition{ID: PartitionID{"t", 0}, Replicas: []NodeID{1, 2}, Adding: []NodeID{2}}
+	move := moving.moveInFlight()
+	own := []string{"0:2", "800000000:2", move.mark(LoopOwner)}
+	others := []string{"1:2", "2:2", "1000000002:2"} // an operator's and a command's
+	c := &Cluster{
+		Brokers:    []Broker{{ID: 2, Rates: [2]int64{50_000, 19_346}}},
+		Partitions: []Partition{moving},
+		Throttled:  map[string][2][]string{"t": {FollowerSide: slices.Concat(own, others)}},
+	}
+	if remove, marked := LeftoverThrottles(c); !marked || !remove.Empty() {
+		t.Errorf("during the move: %+v, marked %v", remove, marked)
+	}
+	c.Partitions[0].Adding = nil
+	remove, _ := LeftoverThrottles(c)
+	if !slices.Equal(remove.Rates, []RateChange{{2, FollowerSide, 0}}) ||
+		len(remove.Lists) != 1 || !slices.Equal(remove.Lists[0].Entries, own) {
+		t.Errorf("after the move: %+v", remove)
+	}
+	c.Throttled["t"] = [2][]string{FollowerSide: others}
+	if remove, marked := LeftoverThrottles(c); marked || !remove.Empty() {
+		t.Errorf("without marks: %+v, marked %v", remove, marked)
+	}
+}

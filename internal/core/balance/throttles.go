@@ -250,3 +250,25 @@ func (o Owner) wantedThrottles(
 	}
 	return wanted, involved
 }
+
+// LeftoverThrottles returns the throttles that a Loop has set for moves that have ended. It stands in for a
+// Loop that was turned off. c needs only the rates, the lists, and the partitions of the topics with lists.
+//
+// marked is false if no list has a Loop's marks. The rates then stay, because an operator's rate can end in
+// the same digits, and a rate without a list throttles nothing.
+func LeftoverThrottles(c *Cluster) (remove ThrottleChanges, marked bool) {
+	for _, lists := range c.Throttled {
+		marked = marked || len(LoopOwner.ownEntries(slices.Concat(lists[:]...))) > 0
+	}
+	if !marked {
+		return remove, false
+	}
+	var moves []*Move
+	for i := range c.Partitions {
+		if p := &c.Partitions[i]; c.marksMove(LoopOwner, p) {
+			moves = append(moves, new(p.moveInFlight()))
+		}
+	}
+	_, remove = LoopOwner.planThrottles(c, moves, MinRate, nil) // Any rate but zero keeps those of the moves.
+	return remove, true
+}

@@ -78,9 +78,12 @@ func (c *Controller) activate(w quorum.Writer) error {
 }
 
 // tick does the periodic work and returns when it is next due. It fences brokers, holds elections, removes
-// expired tokens, and appends a NoOp record to an idle log.
+// expired tokens and leftover throttles, and appends a NoOp record to an idle log.
 func (l *leadership) tick(now time.Time, w quorum.Writer, c *Controller) time.Time {
 	due := []time.Time{c.expireSessions(now, w), c.runElections(now, w), c.removeExpiredTokens(now, w)}
+	if !c.cfg.Balancer {
+		due = append(due, c.removeLeftoverThrottles(now, w))
+	}
 	if c.cfg.MaxIdle >= 0 {
 		if now.Sub(l.lastAppendAt) >= c.cfg.MaxIdle {
 			if err := c.Append(w, c.Planner(w).NoOp()); err != nil {

@@ -21,6 +21,7 @@ type Config struct {
 
 	Broker       bool // This process also has the broker role.
 	FastFailover bool // kalda.fast.failover.enable
+	Balancer     bool // kalda.balancer.enable
 
 	SessionTimeout        time.Duration // broker.session.timeout.ms, 9 s
 	MaxIdle               time.Duration // metadata.max.idle.interval.ms, 500 ms; negative for no NoOp records

@@ -23,9 +23,10 @@ type leadership struct {
 	// unreachableAt is when each broker last reported that its peers cannot reach it.
 	unreachableAt map[meta.NodeID]time.Time
 
-	nextTokenCheck   time.Time // When expired delegation tokens are next removed.
-	nextRebalance    time.Time // When preferred leaders are next elected.
-	nextOfflineCheck time.Time // When offline partitions are next retried. Zero means at once.
+	nextTokenCheck    time.Time // When expired delegation tokens are next removed.
+	nextThrottleCheck time.Time // When a former balancer's throttles are next removed.
+	nextRebalance     time.Time // When preferred leaders are next elected.
+	nextOfflineCheck  time.Time // When offline partitions are next retried. Zero means at once.
 }
 
 // pendingBatch is the last offset of an appended batch, and the result of applying that batch.

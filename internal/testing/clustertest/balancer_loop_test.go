@@ -549,3 +549,22 @@ func TestBalancingLeavesAPartitionWithFewerReplicasThanItsMinimumISR(t *testing.
 		c.startBalancing("decommission 2 --no-unregister").wantExit(0, "Broker 2 holds no replicas")
 	})
 }
+
+func TestABalancerThatIsTurnedOffLeavesNoThrottles(t *testing.T) {
+	Run(t, withBalancer(Config{Controllers: 1, Brokers: 2}, slowMoves), func(t *testing.T, c *Cluster) {
+		c.createLarge("t", 2)
+		c.setBrokerConfig("cordoned.log.dirs", "*", 2)
+		c.awaitMoveTo(3)
+		controller := c.Node(1)
+		controller.Stop()
+		controller.Properties = append(controller.Properties, "kalda.balancer.enable=false")
+		controller.Start()
+		time.Sleep(15 * time.Second)
+		if view := c.balancerView(); view.Brokers[1].Rates[balance.FollowerSide] != 19_346 {
+			t.Errorf("during the move: %+v", view.Brokers)
+		}
+		c.awaitReplicas("t", 3)
+		time.Sleep(15 * time.Second)
+		c.wantNoThrottles()
+	})
+}
