@@ -162,7 +162,8 @@ func (t *Tier) deleteAfterDisabling(c *catalog, r *replica, role *partition.Role
 	t.start(&r.deleting, &t.deleters, r, func() error {
 		// If tiering has been turned on again, replicas may rely on these segments. So this broker first checks
 		// that it has not fallen behind the cluster's metadata, and then records the deletion of all segments at
-		// once.
+		// once. Nothing fences that write. If this broker is paused just before it, and meanwhile tiering is
+		// turned on and local retention passes a copied segment, that segment is lost.
 		if slices.ContainsFunc(segments.All(), isLive) {
 			if _, err := t.cfg.CurrentImage(t.ctx); err != nil {
 				return err

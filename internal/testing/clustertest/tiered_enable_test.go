@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -74,4 +75,30 @@ func TestTiered_EnablingSavesTheLogStartOfALeaderWhoseRetentionWasAhead(t *testi
 		c.Node(3).Start()
 		c.wantOffset(partition.Earliest, 1)
 	})
+}
+
+// The deletion cannot even be recorded, because the metadata topic's broker is down.
+func TestTiered_EnablingBeforeTheDeletionBringsNoRecordBack(t *testing.T) {
+	for name, meanwhile := range map[string]func(leader *Node){
+		"nothing":  func(*Node) {},
+		"handover": func(leader *Node) { leader.Stop() },
+		"failover": func(leader *Node) { leader.Kill() },
+		"restart":  func(leader *Node) { leader.Kill(); leader.Start() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
+				c.CreateTopicOn(tiering.MetadataTopic, []int32{4}, "retention.ms=-1")
+				c.CreateTopicOn("t", []int32{2, 3}, "remote.storage.enable=true", "local.retention.ms=1000")
+				c.addSegments("a")
+				c.Node(4).Stop()
+				c.must(c.alter("remote.storage.enable=false", "remote.log.delete.on.disable=true"))
+				c.awaitOffset(partition.Earliest, 1)
+				meanwhile(c.Node(2))
+				c.Eventually(func(context.Context) error { return c.alter("remote.storage.enable=true") })
+				c.Node(4).Start()
+				c.addSegments("b")
+				wantValues(t, c.Consume("t", 0), "b")
+			})
+		})
+	}
 }
