@@ -1,12 +1,9 @@
 package daemon
 
 import (
-	"bytes"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"syscall"
 
@@ -26,13 +23,6 @@ func serverStopSpec() *opt.Spec {
 			opt.Value("node-id", "id", "Stop only the node with this id. Takes precedence over --process-role.").IfRepeated(opt.UseLast),
 		},
 	}
-}
-
-// process is a running Kafka node or ZooKeeper server.
-type process struct {
-	pid        int
-	configFile string // its server.properties; empty for the built-in configuration
-	overrides  []string
 }
 
 // ServerStop is kafka-server-stop. It sends SIGTERM, or the signal in the variable SIGNAL, and does not wait
@@ -59,7 +49,7 @@ func ServerStop(env *cli.Env, args []string) int {
 		fmt.Fprintln(env.Err, err)
 		return 1
 	}
-	all, err := findProcesses("/proc", os.Getpid(), readKafkaProcess)
+	all, err := findProcesses(asKafkaNode)
 	if err != nil {
 		fmt.Fprintln(env.Err, err)
 		return 1
@@ -110,56 +100,10 @@ func parseSignal(name string) (syscall.Signal, error) {
 	return 0, fmt.Errorf("SIGNAL=%s is not supported; use TERM, INT, KILL, HUP or QUIT", name)
 }
 
-// findProcesses returns the processes for which match reports true, except the process with the id self. proc
-// is the path of /proc, and match gets each process's folder in it.
-func findProcesses(proc string, self int, match func(dir string) (process, bool)) ([]process, error) {
-	dirs, err := os.ReadDir(proc)
-	if err != nil {
-		return nil, err
-	}
-	var found []process
-	for _, d := range dirs {
-		pid, err := strconv.Atoi(d.Name())
-		if err != nil || pid == self {
-			continue
-		}
-		if p, ok := match(filepath.Join(proc, d.Name())); ok {
-			p.pid = pid
-			found = append(found, p)
-		}
-	}
-	return found, nil
-}
-
-// kaldaCommandLine returns the command line of the process whose folder in /proc is dir. It returns nil
-// unless the process's binary is called kalda and this user may inspect the process, which normally means
-// that the user owns it or is root. If a binary is replaced while it runs, /proc shows " (deleted)" after its
-// name.
-func kaldaCommandLine(dir string) []string {
-	exe, err := os.Readlink(filepath.Join(dir, "exe"))
-	if err != nil || filepath.Base(strings.TrimSuffix(exe, " (deleted)")) != "kalda" {
-		return nil
-	}
-	line, err := os.ReadFile(filepath.Join(dir, "cmdline"))
-	if err != nil || len(line) == 0 {
-		return nil
-	}
-	var words []string
-	for w := range bytes.SplitSeq(bytes.TrimSuffix(line, []byte{0}), []byte{0}) {
-		words = append(words, string(w))
-	}
-	return words
-}
-
-// readKafkaProcess reads a process's folder in /proc, and reports whether the process is a Kafka node. A
-// process with -daemon is not one: it only starts the node, as another process without that option, and
-// exits.
-func readKafkaProcess(dir string) (process, bool) {
-	words := kaldaCommandLine(dir)
-	if words == nil {
-		return process{}, false
-	}
-	args, ok := cutServerCommand(words)
+// asKafkaNode reports whether a process is a Kafka node. A process with -daemon is not one: it only starts
+// the node, as another process without that option, and exits.
+func asKafkaNode(p process) (process, bool) {
+	args, ok := cutServerCommand(p.words)
 	if !ok {
 		return process{}, false
 	}
@@ -167,11 +111,11 @@ func readKafkaProcess(dir string) (process, bool) {
 	if err != nil || s.help || s.version || s.inBackground {
 		return process{}, false
 	}
-	cwd, _ := os.Readlink(filepath.Join(dir, "cwd"))
 	if s.file != "" && !filepath.IsAbs(s.file) {
-		s.file = filepath.Join(cwd, s.file)
+		s.file = filepath.Join(p.cwd, s.file)
 	}
-	return process{configFile: s.file, overrides: s.overrides}, true
+	p.configFile, p.overrides = s.file, s.overrides
+	return p, true
 }
 
 // cutServerCommand reports whether a command line starts a Kafka node, and returns the arguments after the

@@ -3,7 +3,6 @@ package daemon
 import (
 	"cmp"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -49,8 +48,8 @@ func ZooKeeperServerStop(env *cli.Env, args []string) int {
 		return 1
 	}
 	sig, signalErr := parseSignal(env.Getenv("SIGNAL"))
-	servers, err := findProcesses("/proc", os.Getpid(), func(dir string) (process, bool) {
-		return process{}, isZooKeeperCommandLine(kaldaCommandLine(dir))
+	servers, err := findProcesses(func(p process) (process, bool) {
+		return p, isZooKeeperCommandLine(p.words)
 	})
 	if err := cmp.Or(signalErr, err); err != nil {
 		fmt.Fprintln(env.Err, err)

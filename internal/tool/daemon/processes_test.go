@@ -1,0 +1,27 @@
+package daemon
+
+import (
+	"os/exec"
+	"slices"
+	"testing"
+)
+
+func TestProcessesAreFoundWithoutProc(t *testing.T) {
+	outputs := map[string]string{
+		"lsof": "p7\nfcwd\nn/src/kalda\nftxt\nn/usr/bin/lldb\nftxt\nn/opt/kalda\n" +
+			"p8\nfcwd\nn/my work\nftxt\nn/opt/kalda\nftxt\nn/usr/lib/dyld\n",
+		"ps": "bin/kafka-server-start.sh server.properties\n",
+	}
+	all, err := listWithTools(func(name string, _ ...string) (string, error) { return outputs[name], nil })
+	words := []string{"bin/kafka-server-start.sh", "server.properties"}
+	if err != nil || len(all) != 1 {
+		t.Fatalf("%+v, %v", all, err)
+	}
+	if p := all[0]; p.pid != 8 || p.cwd != "/my work" || !slices.Equal(p.words, words) {
+		t.Errorf("%+v", p)
+	}
+	_, err = listWithTools(func(string, ...string) (string, error) { return "", exec.ErrNotFound })
+	if err == nil {
+		t.Error("a missing lsof looks like a machine without servers")
+	}
+}
