@@ -11,8 +11,8 @@ RUN make build && packaging/docker/rootfs.sh bin/kalda /rootfs && \
     GOARCH=$TARGETARCH make build && cp bin/kalda /rootfs/opt/kafka/bin/kalda
 
 FROM alpine:3.22 AS no-volumes
-# The entry point and the start scripts of Testcontainers need bash. Bitnami's charts call curl and openssl.
-RUN apk add --no-cache bash curl openssl && adduser -D -u 1000 appuser
+# The entry point and the start scripts of Testcontainers need bash. Bitnami's charts call curl, openssl and the csplit of coreutils.
+RUN apk add --no-cache bash coreutils curl openssl && adduser -D -u 1000 appuser
 COPY --from=build /rootfs/ /
 RUN chown appuser:root /opt/kafka && \
     chown -R appuser:root /opt/kafka/config /opt/kafka/logs /etc/kafka /etc/confluent /etc/zookeeper /mnt/shared/config \

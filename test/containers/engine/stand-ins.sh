@@ -28,8 +28,8 @@ for applet in $(bin/busybox --list-full); do
 done
 echo 'root:x:0:0::/root:/bin/sh' >etc/passwd
 echo 'root:x:0:' >etc/group
-# Alpine's busybox has pgrep, and the Dockerfile installs openssl. The machine's programs take their place.
-for name in openssl pgrep; do
+# Alpine's busybox has pgrep, and the Dockerfile installs csplit and openssl. The machine's programs take their place.
+for name in csplit openssl pgrep; do
   path=$(command -v "$name") || continue
   cp --remove-destination "$path" usr/bin/
   ldd "$path" | grep -o '/[^ ]*' | xargs cp --dereference --parents --target-directory .
