@@ -12,6 +12,7 @@ import (
 
 // A read lists the aborts that overlap its batches and no others, also inside one long transaction.
 func TestAbortedInListsOnlyWhatOverlapsTheSlice(t *testing.T) {
+	t.Parallel()
 	const batches, longFirst, longLast = 1000, 300, 2399
 	l := openLog(t, openDir(t, vfs.NewMem()))
 	c := DefaultConfig()
@@ -53,6 +54,7 @@ func TestAbortedInListsOnlyWhatOverlapsTheSlice(t *testing.T) {
 
 // A slice stays readable when retention deletes its segment, but the segment's aborts are gone.
 func TestAbortedInFailsAfterRetentionDeletesTheSegment(t *testing.T) {
+	t.Parallel()
 	l := openLog(t, openDir(t, vfs.NewMem()))
 	appendBatches(t, l, 60)
 	if err := l.AppendAborted(AbortedTxn{ProducerID: 1, First: 0, Last: 5, LastStable: 6}); err != nil {
@@ -69,6 +71,7 @@ func TestAbortedInFailsAfterRetentionDeletesTheSegment(t *testing.T) {
 }
 
 func TestASliceKnowsThatItsSegmentWasRemoved(t *testing.T) {
+	t.Parallel()
 	for name, remove := range map[string]func(*Log) error{
 		"retention": func(l *Log) error { _, err := l.DeleteBefore(l.EndOffset()); return err },
 		"deletion":  (*Log).Delete,
@@ -85,6 +88,7 @@ func TestASliceKnowsThatItsSegmentWasRemoved(t *testing.T) {
 
 // An earlier replay crossed a hole, and missed that producer 2's transaction was open at the first abort.
 func TestAReplayLowersTheLastStableOffsetOfAnAbort(t *testing.T) {
+	t.Parallel()
 	l := openLog(t, openDir(t, vfs.NewMem()))
 	appendBatches(t, l, 4)
 	first := AbortedTxn{ProducerID: 1, First: 3, Last: 6, LastStable: 0}

@@ -10,6 +10,7 @@ import (
 
 // Whatever a kill has interrupted, the batches that the next run flushes must survive a power loss.
 func TestFlushAfterKillSurvivesPowerLoss(t *testing.T) {
+	t.Parallel()
 	appendOne := func(l *Log) error { return l.Append(1_000_000, oneBatch(t, l.EndOffset(), 3, 5000, 9)) }
 	for name, c := range map[string]struct {
 		batches int

@@ -49,6 +49,7 @@ func movedCopy(t *testing.T, l *Log, limit int) *Log {
 }
 
 func TestBaseOffsets_AreCorrectedInAnOpenLog(t *testing.T) {
+	t.Parallel()
 	for name, find := range map[string]func(*testing.T, *Log) *Log{
 		"scrub":         func(t *testing.T, l *Log) *Log { scrubAll(t, l); return l },
 		"move":          func(t *testing.T, l *Log) *Log { return movedCopy(t, l, 1<<20) },
@@ -85,6 +86,7 @@ func TestBaseOffsets_AreCorrectedInAnOpenLog(t *testing.T) {
 
 // A base offset is corrected only if its neighbours leave one possible value.
 func TestBaseOffsets_NextToAGap(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		base  batch.Offset
 		bit   int
@@ -120,6 +122,7 @@ func TestBaseOffsets_NextToAGap(t *testing.T) {
 }
 
 func TestBaseOffsets_AreNotServedDamaged(t *testing.T) {
+	t.Parallel()
 	for _, path := range []string{"sent from the file after a restart", "copied", "in order"} {
 		for base := batch.Offset(0); base < 24; base += 3 {
 			for _, bit := range []int{0, 1, 2, 24, 63} {
@@ -168,6 +171,7 @@ func consumeAll(t *testing.T, l *Log, path string) (all []byte) {
 }
 
 func TestBaseOffsets_DoNotMisleadATruncation(t *testing.T) {
+	t.Parallel()
 	l := logWithBatchesAt(t, 3, 0, 3, 6, 9, 12, 15, 18)
 	want := readAll(t, l)
 	flipBaseOffset(t, l, 3, 3)
@@ -180,6 +184,7 @@ func TestBaseOffsets_DoNotMisleadATruncation(t *testing.T) {
 }
 
 func TestBaseOffsets_ReadChecksAGap(t *testing.T) {
+	t.Parallel()
 	l := logWithBatchesAt(t, 3, 0, 3, 6, 9, 12, 15, 18)
 	flipBaseOffset(t, l, 15, 24)
 	s, err := l.Read(15, l.EndOffset(), 1<<20, true)
@@ -191,6 +196,7 @@ func TestBaseOffsets_ReadChecksAGap(t *testing.T) {
 }
 
 func TestBaseOffsets_EndBefore(t *testing.T) {
+	t.Parallel()
 	l := logWithBatchesAt(t, 3, 0, 3, 10, 13, 16, 19, 30)
 	for o, want := range map[batch.Offset]batch.Offset{0: 0, 2: 0, 6: 6, 9: 6, 11: 6, 19: 19, 22: 22, 31: 22} {
 		if got, err := l.EndBefore(o); got != want || err != nil {
@@ -201,6 +207,7 @@ func TestBaseOffsets_EndBefore(t *testing.T) {
 
 // Loading scans from the last index entry, so the batch there is not compared with its predecessor.
 func TestBaseOffsets_AreCorrectedAtTheLastIndexEntry(t *testing.T) {
+	t.Parallel()
 	for _, interval := range []int64{1, 150, 250} {
 		for base := range batch.Offset(8) {
 			for bit := range 4 {
@@ -229,6 +236,7 @@ func TestBaseOffsets_AreCorrectedAtTheLastIndexEntry(t *testing.T) {
 }
 
 func TestBaseOffsets_RaisedOneIsNotTakenForAnUnsyncedTail(t *testing.T) {
+	t.Parallel()
 	for _, base := range []batch.Offset{2, 6} {
 		m := vfs.NewMem()
 		l := openLog(t, openDir(t, m))

@@ -75,6 +75,7 @@ func writeLargeLogWith(t *testing.T, m *vfs.Mem, n int, checkpoint func(*Dir) er
 
 // CheckpointNewLogs is enough for a log to be trusted after a kill, but not after a power loss.
 func TestKillBeforeTheFirstCheckpoint(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	writeLargeLogWith(t, m, 400, (*Dir).CheckpointNewLogs)
 	want := describeLog(t, m.AfterPowerLoss(1))
@@ -96,6 +97,7 @@ func TestKillBeforeTheFirstCheckpoint(t *testing.T) {
 // Apache's broker leaves zeros at the end of its index files when it is killed, and an entry may be damaged.
 // Recovery notices both, although it checks only the ends of the files.
 func TestKillWithCorruptIndexes(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	d := openDir(t, m)
 	c := testConfig()
@@ -147,6 +149,7 @@ func TestKillWithCorruptIndexes(t *testing.T) {
 
 // The zeros in preallocated indexes are not read. A thousand logs have 20 GB of them.
 func TestPreallocatedIndexesAreNotReadInFull(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	writeLargeLog(t, m, 50)
 	for what, fsys := range map[string]*vfs.Mem{"kill": m.AfterKill(), "power loss": m.AfterPowerLoss(1)} {
@@ -194,6 +197,7 @@ func describeLog(t *testing.T, fsys vfs.FS) string {
 // After a kill only the tail of the log is read. The result is the same as after a power loss that lost
 // nothing, when all of the log is read.
 func TestKillReadsTheTailOnly(t *testing.T) {
+	t.Parallel()
 	long.Test(t)
 	m := vfs.NewMem()
 	writeLargeLog(t, m, 1500) // 30 MB in 4 segments
@@ -229,6 +233,7 @@ func lastBase(t *testing.T, m *vfs.Mem) batch.Offset {
 
 // After a power loss, a log is not trusted until it has been verified, however often the process is killed.
 func TestPowerCutThenKill(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	writeLargeLog(t, m, 300)
 	afterPowerLoss := m.AfterPowerLoss(1)

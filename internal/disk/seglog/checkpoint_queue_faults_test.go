@@ -109,6 +109,7 @@ func queueOperations(t *testing.T, r *rand.Rand, m *vfs.Mem, f *moveFixture) map
 }
 
 func TestCheckpointQueueForgetsNoWorkUnderFaults(t *testing.T) {
+	t.Parallel()
 	succeeded := map[string]int{}
 	for seed := range uint64(200) {
 		t.Run("", func(t *testing.T) {
@@ -161,6 +162,7 @@ func runQueueSchedule(t *testing.T, seed uint64, succeeded map[string]int) {
 }
 
 func TestCheckpointQueueForgetsNoConcurrentAppend(t *testing.T) {
+	t.Parallel()
 	d := openDir(t, vfs.NewMem())
 	logs := openPartitions(t, d, 3)
 	for round := range 1500 {

@@ -51,6 +51,7 @@ func useAtRandom(t *testing.T, r *rand.Rand, l *Log, e batch.Epoch) {
 }
 
 func TestOnlyQueuedLogsHaveWorkForACheckpoint(t *testing.T) {
+	t.Parallel()
 	r, fsys := rand.New(rand.NewPCG(1, 1)), vfs.NewMem()
 	for run := range batch.Epoch(6) {
 		d := openDir(t, fsys)
@@ -79,6 +80,7 @@ func TestOnlyQueuedLogsHaveWorkForACheckpoint(t *testing.T) {
 }
 
 func TestIdleLogsLeaveTheCheckpointQueue(t *testing.T) {
+	t.Parallel()
 	d := openDir(t, vfs.NewMem())
 	logs := openPartitions(t, d, 20)
 	for _, l := range logs {
@@ -92,6 +94,7 @@ func TestIdleLogsLeaveTheCheckpointQueue(t *testing.T) {
 }
 
 func TestLogsThatWereIdleForLongTakeTurns(t *testing.T) {
+	t.Parallel()
 	d := openDir(t, vfs.NewMem())
 	logs := openPartitions(t, d, flushesPerCheckpoint+10)
 	for _, now := range []int64{1_000_000, 9_000_000} {

@@ -10,6 +10,7 @@ import (
 )
 
 func TestManyLogsTakeTurnsInBeingFlushed(t *testing.T) {
+	t.Parallel()
 	long.Test(t)
 	d := openDir(t, vfs.NewMem())
 	logs := openPartitions(t, d, 2*flushesPerCheckpoint+10)
@@ -55,6 +56,7 @@ func TestManyLogsTakeTurnsInBeingFlushed(t *testing.T) {
 }
 
 func TestEpochFilesTakeTurnsAfterAFailover(t *testing.T) {
+	t.Parallel()
 	long.Test(t)
 	fsys := vfs.NewMem()
 	d := openDir(t, fsys)
@@ -82,6 +84,7 @@ func TestEpochFilesTakeTurnsAfterAFailover(t *testing.T) {
 }
 
 func TestCheckpointFlushesARollWithoutAnAppend(t *testing.T) {
+	t.Parallel()
 	d := openDir(t, vfs.NewMem())
 	l := openPartitions(t, d, 1)[0]
 	appendBatches(t, l, 1)

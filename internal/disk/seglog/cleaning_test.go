@@ -101,6 +101,7 @@ func compact(l *Log, groupSize int) error {
 }
 
 func TestCompactionKeepsLatestRecordsAndOpenSlices(t *testing.T) {
+	t.Parallel()
 	fsys := vfs.NewMem()
 	d := openDir(t, fsys)
 	l := openLog(t, d)
@@ -183,6 +184,7 @@ func TestCompactionKeepsLatestRecordsAndOpenSlices(t *testing.T) {
 
 // If the kept batches of a group do not fit into one segment, they go into several.
 func TestRewriteIntoMoreSegments(t *testing.T) {
+	t.Parallel()
 	d := openDir(t, vfs.NewMem())
 	l := openLog(t, d)
 	if err := appendKeyed(t, l, 300, 1000); err != nil {
@@ -204,6 +206,7 @@ func TestRewriteIntoMoreSegments(t *testing.T) {
 }
 
 func TestCleaningOfAChangedLog(t *testing.T) {
+	t.Parallel()
 	for name, change := range map[string]func(l *Log) error{
 		"truncation": func(l *Log) error { return l.TruncateTo(20) },
 		"retention":  func(l *Log) error { _, err := l.ApplyRetention(1, l.EndOffset()); return err },
@@ -251,6 +254,7 @@ func TestCleaningOfAChangedLog(t *testing.T) {
 // A power loss after any file operation of a compaction leaves each key's newest record, in a log that can be
 // compacted again.
 func TestCleanerKilledAtEveryStep(t *testing.T) {
+	t.Parallel()
 	steps := 0
 	for seed := range uint64(3) {
 		for nth := 0; ; nth++ {
@@ -312,6 +316,7 @@ func setCleaned(l *Log, o batch.Offset) error {
 }
 
 func TestCleanedSegmentsKeepNoFileOutsideTheBudget(t *testing.T) {
+	t.Parallel()
 	d, err := OpenDir(vfs.NewMem(), "/data", DirOptions{FileBudget: filecache.NewBudget(func() int64 { return 0 })})
 	if err != nil {
 		t.Fatal(err)

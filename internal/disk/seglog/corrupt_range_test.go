@@ -107,6 +107,7 @@ func disksWithoutPowerLoss(t *testing.T) (all map[string]*vfs.Mem, want []byte) 
 // and the log takes appends. The leader epoch is left out, because no checksum covers it. A base offset can
 // only be compared with its neighbours, so it is flipped only if recovery reads the whole log.
 func TestFlippedBitCostsOneBatch(t *testing.T) {
+	t.Parallel()
 	long.Test(t)
 	all, want := disksWithoutPowerLoss(t)
 	for shutdown, image := range all {
@@ -166,6 +167,7 @@ func checkSurvivesDamage(t *testing.T, m *vfs.Mem, want []byte, damaged batch.Of
 
 // A reader that meets damage in an open log gets the file and the position, and can continue after it.
 func TestDamageFoundByAReader(t *testing.T) {
+	t.Parallel()
 	m, want := diskWithLog(t, true)
 	d := openDir(t, m)
 	l := openLog(t, d)
@@ -206,6 +208,7 @@ func TestDamageFoundByAReader(t *testing.T) {
 
 // If no single damaged field explains the order of the batches, the log refuses to open and does not guess.
 func TestReorderedBatchesKeepTheLogClosed(t *testing.T) {
+	t.Parallel()
 	m, _ := diskWithLog(t, false)
 	m = m.AfterKill()
 	name, raw := readLogFile(t, m, 0)

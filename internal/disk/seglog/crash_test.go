@@ -162,6 +162,7 @@ func (h *crashHistory) check(fsys vfs.FS) error {
 // A power loss after any file operation leaves a log that opens, holds a prefix of what was appended, and
 // holds everything that was flushed.
 func TestCrashAfterEveryOperation(t *testing.T) {
+	t.Parallel()
 	long.Test(t)
 	for n := 0; ; n++ {
 		m := vfs.NewMem()
@@ -186,6 +187,7 @@ func TestCrashAfterEveryOperation(t *testing.T) {
 
 // A kill after any file operation loses nothing that was appended.
 func TestKillAfterEveryOperation(t *testing.T) {
+	t.Parallel()
 	for n := 0; ; n++ {
 		m := vfs.NewMem()
 		f := vfs.NewFaults(m)
@@ -207,6 +209,7 @@ func TestKillAfterEveryOperation(t *testing.T) {
 
 // Each write in turn fails once for lack of space. At most one append fails, and the log stays usable.
 func TestDiskFull(t *testing.T) {
+	t.Parallel()
 	for _, short := range []int{0, 1, 70} {
 		for nth := 1; nth < 40; nth++ {
 			m := vfs.NewMem()
@@ -246,6 +249,7 @@ func TestDiskFull(t *testing.T) {
 // After a failed sync it is unknown what is on the disk. The log refuses appends until it has been reopened
 // and verified.
 func TestFailedSync(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	f := vfs.NewFaults(m)
 	d, err := OpenDir(f, "/data", quietOptions)

@@ -41,6 +41,7 @@ func wantHoles(t *testing.T, l *Log, want ...damageHint) {
 }
 
 func TestDamageHints_SurviveRestarts(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	l := logWithTwoHoles(t, m)
 	scrubAll(t, l)
@@ -58,6 +59,7 @@ func TestDamageHints_SurviveRestarts(t *testing.T) {
 }
 
 func TestDamageHints_WrongHintsHideNoRecords(t *testing.T) {
+	t.Parallel()
 	for _, text := range []string{
 		"", "\x00\x00", "null", `[{"first":6,"ne`, `[{"first":7,"next":9}]`, `[{"first":9,"next":6}]`,
 		`[{"first":-5,"next":9223372036854775807},{"first":900,"next":901}]`,
@@ -74,6 +76,7 @@ func TestDamageHints_WrongHintsHideNoRecords(t *testing.T) {
 }
 
 func TestDamageHints_AreBounded(t *testing.T) {
+	t.Parallel()
 	var hints []damageHint
 	for o := range batch.Offset(2000) {
 		hints = append(hints, damageHint{2 * o, 2*o + 1})
@@ -84,6 +87,7 @@ func TestDamageHints_AreBounded(t *testing.T) {
 }
 
 func TestDamageHints_EndWithTheirHoles(t *testing.T) {
+	t.Parallel()
 	for name, removeHole := range map[string]func(*Log) error{
 		"repair":     func(l *Log) error { _, err := l.Splice(l.Holes()[0], oneBatch(t, 6, 3, 1020, 0)); return err },
 		"truncation": func(l *Log) error { return l.TruncateTo(6) },
@@ -106,6 +110,7 @@ func TestDamageHints_EndWithTheirHoles(t *testing.T) {
 }
 
 func TestDamageHints_OutlastDiskErrors(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	faults := vfs.NewFaults(m)
 	l := logWithTwoHoles(t, faults)
@@ -122,6 +127,7 @@ func TestDamageHints_OutlastDiskErrors(t *testing.T) {
 }
 
 func TestDamageHints_FollowAMove(t *testing.T) {
+	t.Parallel()
 	for _, knownBefore := range []bool{true, false} {
 		m := vfs.NewMem()
 		l := logWithTwoHoles(t, m)
@@ -150,6 +156,7 @@ func TestDamageHints_FollowAMove(t *testing.T) {
 
 // A damaged length must not pass for the end of the records, nor damaged offsets end the move.
 func TestDamageHints_MoveKeepsWhatFollowsTheDamage(t *testing.T) {
+	t.Parallel()
 	for _, damaged := range []int{2, 8} {
 		for pos := 8; pos < batch.HeaderSize; pos++ {
 			if pos >= 12 && pos < 16 { // A wrong leader epoch cannot be detected.

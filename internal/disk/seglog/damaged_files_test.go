@@ -30,6 +30,7 @@ func damagedStandaloneLog(t *testing.T, segment int) (m *vfs.Mem, spec Spec, goo
 // TruncateAtDamage leaves the batches before the damage in the log, and keeps all other bytes in .damaged
 // files. If it fails or is killed at any step, a second call completes it.
 func TestTruncateAtDamage(t *testing.T) {
+	t.Parallel()
 	tp := TopicPartition{Topic: "t", Partition: 0}
 	for segment := range 3 {
 		for n := 1; ; n++ {

@@ -15,6 +15,7 @@ import (
 // Batch i has the offsets from 3i on. Only batch 0 is flushed before a kill, so the epoch file lacks the
 // rest.
 func TestSpliceCorrectsTheEpochs(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		epochs        []batch.Epoch
 		rollAt        int
@@ -79,6 +80,7 @@ func TestSpliceCorrectsTheEpochs(t *testing.T) {
 }
 
 func TestVisitHeadersContinuesAfterUnknownDamage(t *testing.T) {
+	t.Parallel()
 	size := len(oneBatch(t, 0, 3, 1000, 0)) // of each of the first three batches
 	for name, edit := range map[string]func([]byte) []byte{
 		"zeros":        func(b []byte) []byte { clear(b[2*size : 3*size]); return b },
@@ -110,6 +112,7 @@ func TestVisitHeadersContinuesAfterUnknownDamage(t *testing.T) {
 // The raised length ends within the next batch, at the start of a later one, or at the segment's end. The
 // batches that it skips must be visited, or be in a known hole.
 func TestVisitHeadersNoticesARaisedLength(t *testing.T) {
+	t.Parallel()
 	size := len(oneBatch(t, 0, 3, 1000, 0))
 	for _, closed := range []bool{false, true} {
 		for raise := 1; raise <= 2*size; raise++ {
@@ -144,6 +147,7 @@ func TestVisitHeadersNoticesARaisedLength(t *testing.T) {
 }
 
 func TestVisitHeadersPassesASmallDamagedMessageBeforeAGap(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	l := openLog(t, openDir(t, m))
 	appendBatches(t, l, 2)
@@ -170,6 +174,7 @@ func TestVisitHeadersPassesASmallDamagedMessageBeforeAGap(t *testing.T) {
 // Each bit of the base offset, the length and the magic byte is flipped in each batch of an open log with two
 // segments. From any offset on, the visitor must get what it gets from the intact log.
 func TestVisitHeadersIsNotMisledByFieldsOutsideTheChecksum(t *testing.T) {
+	t.Parallel()
 	long.Test(t)
 	var batches [][]byte
 	for o := range batch.Offset(8) {
@@ -219,6 +224,7 @@ func TestVisitHeadersIsNotMisledByFieldsOutsideTheChecksum(t *testing.T) {
 }
 
 func TestVisitHeadersContinuesAfterAnOldMessageWithARaisedOffset(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	l := openLog(t, openDir(t, m))
 	var size int
@@ -241,6 +247,7 @@ func TestVisitHeadersContinuesAfterAnOldMessageWithARaisedOffset(t *testing.T) {
 
 // VisitHeaders sees the same batches as Visit.
 func TestVisitHeaders(t *testing.T) {
+	t.Parallel()
 	l := openLog(t, openDir(t, vfs.NewMem()))
 	appendBatches(t, l, 60)
 	for _, from := range []batch.Offset{0, 50, 179, 180} {

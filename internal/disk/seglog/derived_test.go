@@ -10,6 +10,7 @@ import (
 )
 
 func TestLoadingDiscardsWhatTheBatchesContradict(t *testing.T) {
+	t.Parallel()
 	spec := Spec{Topic: "t", ID: testID, Config: testConfig(), Producers: func(batch.Offset) []byte { return nil }}
 	for _, kind := range []byte{0, 1} { // an abort marker, then a commit marker
 		m := vfs.NewMem()
@@ -35,6 +36,7 @@ func TestLoadingDiscardsWhatTheBatchesContradict(t *testing.T) {
 }
 
 func TestCheckpointsAreCorrectedBeforeTheLogGrowsAgain(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	d := openDir(t, m)
 	l := openLog(t, d)

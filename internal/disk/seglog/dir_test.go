@@ -18,6 +18,7 @@ import (
 )
 
 func TestSecondProcessIsRefused(t *testing.T) {
+	t.Parallel()
 	for name, fsys := range map[string]vfs.FS{"os": vfs.OS(), "mem": vfs.NewMem()} {
 		path := filepath.Join(t.TempDir(), "data")
 		d, err := OpenDir(fsys, path, quietOptions)
@@ -41,6 +42,7 @@ func TestSecondProcessIsRefused(t *testing.T) {
 }
 
 func TestOpenDirClassifiesFolders(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	hex := strings.Repeat("0a", 16)
 	for _, name := range []string{
@@ -72,6 +74,7 @@ func TestOpenDirClassifiesFolders(t *testing.T) {
 
 // A fetch can still be reading a log when its folder is removed. The directory must not fail for that.
 func TestLateReaderDoesNotDisturbTheRemovalOfADeletedLog(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewMem()
 	faults := vfs.NewFaults(disk)
 	d := openDir(t, faults)
@@ -96,6 +99,7 @@ func TestLateReaderDoesNotDisturbTheRemovalOfADeletedLog(t *testing.T) {
 }
 
 func TestDeleteShortensALongFolderName(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	d := openDir(t, m)
 	topic := strings.Repeat("x", 249)
@@ -127,6 +131,7 @@ func TestDeleteShortensALongFolderName(t *testing.T) {
 }
 
 func TestWrongTopicID(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	d := openDir(t, m)
 	appendBatches(t, openLog(t, d), 3)
@@ -150,6 +155,7 @@ func TestWrongTopicID(t *testing.T) {
 }
 
 func TestUnreadableCheckpoints(t *testing.T) {
+	t.Parallel()
 	for _, bad := range []string{"", "1\n0\n", "0\n2\nt 0 5\n", "0\n1\nt 0 x\n", "0\n1\nt 0\n", "\x00\x00"} {
 		m := vfs.NewMem()
 		d := openDir(t, m)
@@ -187,6 +193,7 @@ func (c *openRecordingFS) OpenFile(name string, flag int, perm os.FileMode) (vfs
 
 // After a clean shutdown, a log is not loaded until it is used.
 func TestCleanOpenReadsLittle(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	d := openDir(t, m)
 	l := openLog(t, d)
@@ -221,6 +228,7 @@ func TestCleanOpenReadsLittle(t *testing.T) {
 }
 
 func TestProducerSnapshots(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	d := openDir(t, m)
 	calls := 0
@@ -277,6 +285,7 @@ func TestProducerSnapshots(t *testing.T) {
 }
 
 func TestStandaloneLog(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	spec := Spec{Topic: "__cluster_metadata", ID: testID, Config: testConfig()}
 	for round := range 3 {
@@ -304,6 +313,7 @@ func TestStandaloneLog(t *testing.T) {
 
 // A log that cannot be opened does not affect the others.
 func TestLogsOpenInParallel(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	d := openDir(t, m)
 	var specs []Spec
@@ -349,6 +359,7 @@ func TestLogsOpenInParallel(t *testing.T) {
 
 // A checkpoint does not fail if a log is deleted before the checkpoint gets to flush it.
 func TestCheckpointIgnoresADeletedLog(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	d := openDir(t, m)
 	l := openLog(t, d)

@@ -9,6 +9,7 @@ import (
 )
 
 func TestDoubtsSurviveAPowerLoss(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewMem()
 	check := func(err error, want seglog.Doubts, wantAll bool) {
 		t.Helper()

@@ -8,6 +8,7 @@ import (
 )
 
 func TestDropProducersSurvivesAPowerCut(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	l := openLog(t, openDir(t, m))
 	appendBatches(t, l, 4)

@@ -13,6 +13,7 @@ import (
 
 // A sealed segment's largest timestamp is loaded lazily, and must not come from a partly rebuilt index.
 func TestFailedRescanOfSealedSegmentKeepsTimestamp(t *testing.T) {
+	t.Parallel()
 	const newest = 900_000
 	disk, spec := vfs.NewMem(), Spec{Topic: "t", ID: testID, Config: DefaultConfig()}
 	spec.Config.RetentionMs = 100_000
@@ -46,6 +47,7 @@ func TestFailedRescanOfSealedSegmentKeepsTimestamp(t *testing.T) {
 
 // A time index entry that an intact batch contradicts must not stop retention.
 func TestFailedRescanIgnoresDamagedTimeIndex(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewMem()
 	d := openDir(t, disk)
 	appendBatches(t, openLog(t, d), 60)

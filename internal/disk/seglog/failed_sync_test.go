@@ -10,6 +10,7 @@ import (
 )
 
 func TestAFailedSyncFailsTheLog(t *testing.T) {
+	t.Parallel()
 	for name, change := range map[string]func(*Log) error{
 		"roll":     func(l *Log) error { return l.Roll(1_000_000) },
 		"truncate": func(l *Log) error { return l.TruncateTo(l.EndOffset() - 1) },
@@ -34,6 +35,7 @@ func TestAFailedSyncFailsTheLog(t *testing.T) {
 
 // The scrub syncs the segment after it has corrected a header. That sync also covers unflushed appends.
 func TestAFailedSyncOfACorrectedHeaderFailsTheLog(t *testing.T) {
+	t.Parallel()
 	for name, pos := range map[string]int64{"base offset": 5, "magic byte": 16} {
 		faults := vfs.NewFaults(vfs.NewMem())
 		l, err := openDir(t, faults).Open(Spec{Topic: "t", ID: testID, Config: testConfig()})

@@ -11,6 +11,7 @@ import (
 )
 
 func TestLogsWorkBeyondTheFileBudget(t *testing.T) {
+	t.Parallel()
 	budget := filecache.NewBudget(func() int64 { return 3 })
 	d, err := OpenDir(vfs.NewMem(), "/data", DirOptions{FileBudget: budget})
 	if err != nil {
@@ -40,6 +41,7 @@ func TestLogsWorkBeyondTheFileBudget(t *testing.T) {
 }
 
 func TestSlowReaderOfManyLogsHoldsFewFilesBeyondTheBudget(t *testing.T) {
+	t.Parallel()
 	options := quietOptions
 	options.FileBudget = filecache.NewBudget(func() int64 { return 0 })
 	d, err := OpenDir(vfs.NewMem(), "/data", options)

@@ -7,6 +7,7 @@ import (
 )
 
 func TestFlushIntervalSurvivesAClockThatIsSetBack(t *testing.T) {
+	t.Parallel()
 	const hour = 3_600_000
 	l, cfg := openLog(t, openDir(t, vfs.NewMem())), testConfig()
 	cfg.FlushMs, cfg.SegmentBytes = 1000, 1<<20

@@ -14,6 +14,7 @@ func appendOneAt(t *testing.T, now int64, logs ...*Log) {
 }
 
 func TestReadsDoNotRestartFlushMs(t *testing.T) {
+	t.Parallel()
 	for _, read := range []bool{false, true} {
 		d := openDir(t, vfs.NewMem())
 		l, cfg := openLog(t, d), testConfig()
@@ -33,6 +34,7 @@ func TestReadsDoNotRestartFlushMs(t *testing.T) {
 }
 
 func TestNoLogIsPostponedBeyondTheDeadlineOfItsOldestUnsyncedAppend(t *testing.T) {
+	t.Parallel()
 	d := openDir(t, vfs.NewMem())
 	logs := openPartitions(t, d, flushesPerCheckpoint+1)
 	appendOneAt(t, 1_000_000, logs...)
@@ -46,6 +48,7 @@ func TestNoLogIsPostponedBeyondTheDeadlineOfItsOldestUnsyncedAppend(t *testing.T
 }
 
 func TestDeletedLogsTakeNoTurn(t *testing.T) {
+	t.Parallel()
 	d := openDir(t, vfs.NewMem())
 	logs := openPartitions(t, d, flushesPerCheckpoint+1)
 	live, deleted := logs[0], logs[1:]
@@ -60,6 +63,7 @@ func TestDeletedLogsTakeNoTurn(t *testing.T) {
 }
 
 func TestFlushMsAppliesToTheFirstAppend(t *testing.T) {
+	t.Parallel()
 	fsys := vfs.NewMem()
 	for _, name := range []string{"new", "reopened"} {
 		d := openDir(t, fsys)

@@ -8,6 +8,7 @@ import (
 )
 
 func TestDiscardedCopyLeavesNoCheckpointEntry(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewMem()
 	d := openDir(t, disk)
 	l, err := d.openFuture(Spec{Topic: "t", ID: testID, Config: testConfig()})

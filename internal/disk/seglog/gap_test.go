@@ -11,6 +11,7 @@ import (
 // Recovery tells a power loss from compaction by the checkpoint and the boot file, which may not be written
 // yet.
 func TestPowerCutLeavesNoGapBeforeACheckpoint(t *testing.T) {
+	t.Parallel()
 	spec := Spec{Topic: "t", Config: DefaultConfig()}
 	spec.Config.Compact, spec.Config.SegmentBytes = true, 400
 	open := func(disk *vfs.Mem) *Log {

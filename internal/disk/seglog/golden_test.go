@@ -118,6 +118,7 @@ func checkSameFiles(t *testing.T, what string, got, want map[string]string) {
 }
 
 func TestGoldenReadsEveryRecord(t *testing.T) {
+	t.Parallel()
 	want := map[string]int{
 		"stamped": 32, "txn": 30, "plain-none": 60, "plain-gzip": 60, "plain-snappy": 60,
 		"plain-lz4": 60, "plain-zstd": 60,
@@ -163,6 +164,7 @@ var goldenSuffixes = []string{logdir.SuffixLog, logdir.SuffixIndex, logdir.Suffi
 // Recovering the directory of a running Apache broker gives the same files that the broker's own clean
 // shutdown left.
 func TestGoldenRecovery(t *testing.T) {
+	t.Parallel()
 	want := readFiles(t, goldenFS(t, "clean"), goldenSuffixes...)
 	m := goldenFS(t, "unclean")
 	d, _ := openGolden(t, m)
@@ -187,6 +189,7 @@ func TestGoldenRecovery(t *testing.T) {
 }
 
 func TestGoldenIndexesAreRebuilt(t *testing.T) {
+	t.Parallel()
 	want := readFiles(t, goldenFS(t, "clean"), logdir.SuffixLog, logdir.SuffixIndex, logdir.SuffixTimeIndex)
 	m := goldenFS(t, "clean")
 	for name := range want {
@@ -208,6 +211,7 @@ func TestGoldenIndexesAreRebuilt(t *testing.T) {
 
 // Appending Apache's batches one by one gives the same segments and indexes as Apache's broker wrote.
 func TestGoldenAppend(t *testing.T) {
+	t.Parallel()
 	_, logs := openGolden(t, goldenFS(t, "clean"))
 	m := vfs.NewMem()
 	d := openDir(t, m)
@@ -236,6 +240,7 @@ func TestGoldenAppend(t *testing.T) {
 }
 
 func TestGoldenFormats(t *testing.T) {
+	t.Parallel()
 	m := goldenFS(t, "clean")
 	for name, content := range readFiles(t, m, logdir.SuffixSnapshot, logdir.SuffixTxnIndex, logdir.FileEpochs, logdir.FilePartitionMetadata) {
 		b := []byte(content)
@@ -291,6 +296,7 @@ func TestGoldenFormats(t *testing.T) {
 }
 
 func TestGoldenAborted(t *testing.T) {
+	t.Parallel()
 	_, logs := openGolden(t, goldenFS(t, "clean"))
 	l := logs[len(logs)-1]
 	all, err := l.Aborted(0, l.EndOffset())

@@ -67,6 +67,7 @@ func (j *journaledDir) wantAfterPowerLoss(end batch.Offset) {
 }
 
 func TestOneSyncCoversAllLogs(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		j := openJournaled(t, vfs.NewMem(), 1<<20, 200)
 		noErrors(t, j.appendToAll(), j.appendToAll())
@@ -85,6 +86,7 @@ func TestOneSyncCoversAllLogs(t *testing.T) {
 }
 
 func TestCleanShutdownLeavesNoTraceOfTheJournal(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		j := openJournaled(t, vfs.NewMem(), 1<<20, 1)
 		noErrors(t, j.appendToAll(), j.appendToAll(), j.Close(1))
@@ -103,6 +105,7 @@ func TestCleanShutdownLeavesNoTraceOfTheJournal(t *testing.T) {
 
 // Apache's broker removes all .deleted files when it loads a log, and leaves the journal in place.
 func TestJournalIsNotReplayedAfterAnotherBrokerHasUsedTheLog(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		j := openJournaled(t, vfs.NewMem(), 1<<20, 1)
 		noErrors(t, j.appendToAll(), j.appendToAll(), j.appendToAll())
@@ -124,6 +127,7 @@ func TestJournalIsNotReplayedAfterAnotherBrokerHasUsedTheLog(t *testing.T) {
 
 // A segment can be sealed and compacted before the next append moves the marker to its successor.
 func TestJournalIsNotReplayedIntoACompactedSegment(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		j := openJournaled(t, vfs.NewMem(), 1<<20, 1)
 		l := j.logs[0]
@@ -145,6 +149,7 @@ func TestJournalIsNotReplayedIntoACompactedSegment(t *testing.T) {
 // Whatever keeps the journal from being written, the segments are synced in its place. A journal whose sync
 // has failed is not used again.
 func TestSegmentsAreSyncedIfTheJournalFails(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		op        vfs.Op
 		err       error
@@ -170,6 +175,7 @@ func TestSegmentsAreSyncedIfTheJournalFails(t *testing.T) {
 }
 
 func TestFailedSyncOfASegmentIsNotRetried(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		j := openJournaled(t, vfs.NewMem(), 1<<20, 1)
 		j.faults.Fail(vfs.OpSync, logdir.SuffixLog, 1, vfs.Fault{Err: syscall.EIO})
@@ -183,6 +189,7 @@ func TestFailedSyncOfASegmentIsNotRetried(t *testing.T) {
 
 // Linux drops the pages that it has failed to write, and they then read as zeros.
 func TestBytesThatAFailedSyncHasDroppedAreNotJournaled(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		j := openJournaled(t, vfs.NewMem(), 1<<20, 1)
 		l, second := j.logs[0], oneBatch(t, 1, 1, 1000, 0)
@@ -197,6 +204,7 @@ func TestBytesThatAFailedSyncHasDroppedAreNotJournaled(t *testing.T) {
 }
 
 func TestSyncsContinueWithoutDescriptorsForAMarker(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		j := openJournaled(t, vfs.NewMem(), 1<<20, 1)
 		noErrors(t, j.logs[0].CreateOnDisk(), j.logs[0].Flush())
@@ -210,6 +218,7 @@ func TestSyncsContinueWithoutDescriptorsForAMarker(t *testing.T) {
 
 // If the flush of a segment fails, the journal has the only durable copy of its last records.
 func TestJournalKeepsTheEntriesOfASegmentThatCannotBeFlushed(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		j := openJournaled(t, vfs.NewMem(), 4*vfs.BlockSize, 2)
 		noErrors(t, j.appendToAll(), j.appendToAll())
@@ -229,6 +238,7 @@ func TestJournalKeepsTheEntriesOfASegmentThatCannotBeFlushed(t *testing.T) {
 }
 
 func TestDamagedJournalIsKeptAndTheRestIsReplayed(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		j := openJournaled(t, vfs.NewMem(), 1<<20, 1)
 		noErrors(t, j.appendToAll(), j.appendToAll(), j.appendToAll(), j.appendToAll())
@@ -246,6 +256,7 @@ func TestDamagedJournalIsKeptAndTheRestIsReplayed(t *testing.T) {
 
 // An operator may remove markers along with the other .deleted files, or mistake the journal for a leftover.
 func TestFilesThatAnOperatorRemovesAreMissedAfterACheckpoint(t *testing.T) {
+	t.Parallel()
 	for _, folder := range []string{"/data", "/data/t-0"} {
 		synctest.Test(t, func(t *testing.T) {
 			j := openJournaled(t, vfs.NewMem(), 1<<20, 1)
@@ -268,6 +279,7 @@ func TestFilesThatAnOperatorRemovesAreMissedAfterACheckpoint(t *testing.T) {
 
 // In a copy of a running node's directory, the journal can be newer than the segments by more than it holds.
 func TestReplayIntoAnOlderCopyOfASegmentLeavesNoHole(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		j := openJournaled(t, vfs.NewMem(), 8*vfs.BlockSize, 1)
 		noErrors(t, j.appendToAll(), j.Checkpoint(1_000_000))
@@ -285,6 +297,7 @@ func TestReplayIntoAnOlderCopyOfASegmentLeavesNoHole(t *testing.T) {
 }
 
 func TestLastRunSyncedAllLogs(t *testing.T) {
+	t.Parallel()
 	kill := func(d *Dir, disk *vfs.Mem) *vfs.Mem { noErrors(t, d.Abandon()); return disk.AfterKill() }
 	stop := func(d *Dir, disk *vfs.Mem) *vfs.Mem { noErrors(t, d.Close(1)); return disk }
 	cut := func(_ *Dir, disk *vfs.Mem) *vfs.Mem { return disk.AfterPowerLoss(0) }
@@ -425,12 +438,14 @@ func crashRepeatedly(t *testing.T, seed uint64) {
 }
 
 func TestCrashesKeepWhatGroupCommitsConfirmed(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(20) {
 		crashRepeatedly(t, seed)
 	}
 }
 
 func TestCrashesKeepWhatGroupCommitsConfirmed_ManySeeds(t *testing.T) {
+	t.Parallel()
 	long.Test(t)
 	for seed := range uint64(500) {
 		crashRepeatedly(t, 20+seed)
@@ -438,6 +453,7 @@ func TestCrashesKeepWhatGroupCommitsConfirmed_ManySeeds(t *testing.T) {
 }
 
 func TestBadSectorUnderTheJournalCostsNoDirectory(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		j := openJournaled(t, vfs.NewMem(), 1<<20, 2)
 		noErrors(t, j.appendToAll(), j.appendToAll(), j.appendToAll(), j.Abandon())

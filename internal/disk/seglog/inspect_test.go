@@ -12,6 +12,7 @@ import (
 
 // Inspect finds no damage in a directory that is in use or cleanly closed, at either depth.
 func TestInspectFindsNoDamageInAnIntactDirectory(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	d := openDir(t, m)
 	l := openLog(t, d)
@@ -37,6 +38,7 @@ func TestInspectFindsNoDamageInAnIntactDirectory(t *testing.T) {
 
 // Inspect reports the kind, the file and the position of each damage, and changes nothing.
 func TestInspectNamesDamage(t *testing.T) {
+	t.Parallel()
 	cut := func(n int) func([]byte) []byte { return func(b []byte) []byte { return b[:len(b)-n] } }
 	flip := func(at int) func([]byte) []byte {
 		return func(b []byte) []byte { b[(at+len(b))%len(b)] ^= 4; return b }

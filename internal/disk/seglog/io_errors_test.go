@@ -178,6 +178,7 @@ func (r *faultyLog) killAndCheck(shutdown string) {
 // Each file operation in turn fails once, and the caller retries. No acknowledged batch is lost, no refused
 // or truncated batch appears, and the log stays usable.
 func TestAnyOperationFailsOnce(t *testing.T) {
+	t.Parallel()
 	long.Test(t)
 	for _, recordErr := range []vfs.Fault{{Err: syscall.EIO}, {Err: syscall.ENOSPC, Short: 30}, {Err: syscall.EMFILE}} {
 		for n := 1; ; n += faultStride {
@@ -196,6 +197,7 @@ func TestAnyOperationFailsOnce(t *testing.T) {
 // A compaction that fails at any file operation leaves each key's newest record, in a log that takes appends
 // and can be compacted again. Only the failed sync of a producer snapshot stops the log.
 func TestCleaningFailsAnywhere(t *testing.T) {
+	t.Parallel()
 	for n := 1; ; n += faultStride {
 		m := vfs.NewMem()
 		f := vfs.NewFaults(m)

@@ -28,6 +28,7 @@ func journalFiles(t *testing.T, disk *vfs.Mem) map[string][]byte {
 }
 
 func TestJournalOfAnEarlierCopyChangesNoSegment(t *testing.T) {
+	t.Parallel()
 	replaceFrom := func(end batch.Offset, records int) func(*testing.T, *Log) {
 		return func(t *testing.T, l *Log) {
 			noErrors(t, l.TruncateTo(end), l.Append(1_000_000, oneBatch(t, end, records, 1000, 2)))
@@ -77,6 +78,7 @@ func TestJournalOfAnEarlierCopyChangesNoSegment(t *testing.T) {
 }
 
 func TestJournalRestoresABaseOffsetThatWasTornOff(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		j := openJournaled(t, vfs.NewMem(), 1<<20, 1)
 		noErrors(t, j.appendToAll(), j.appendToAll(), j.appendToAll())

@@ -11,6 +11,7 @@ import (
 // A kill can leave the removal of segments unsynced. Once a restart has shown the log without them, a power
 // loss must not bring them back: new batches may have taken their offsets.
 func TestRemovedSegmentsStayRemovedAfterKillAndPowerLoss(t *testing.T) {
+	t.Parallel()
 	removals := map[string]func(*Log) error{
 		"truncation":      func(l *Log) error { return l.TruncateTo(5) },
 		"full truncation": func(l *Log) error { return l.TruncateFully(500) },

@@ -13,6 +13,7 @@ import (
 
 // Once a restart has shown a repaired batch, a power loss must not bring the damage back.
 func TestSpliceSurvivesKillAndPowerLoss(t *testing.T) {
+	t.Parallel()
 	for n, finished := 0, false; !finished; n++ {
 		disk := vfs.NewMem()
 		faults := vfs.NewFaults(disk)
@@ -42,6 +43,7 @@ func TestSpliceSurvivesKillAndPowerLoss(t *testing.T) {
 
 // A startup that is killed while it discards an uncommitted swap must not commit a part of that swap.
 func TestSplitSwapSurvivesKillDuringRecovery(t *testing.T) {
+	t.Parallel()
 	for n, finished := 0, false; !finished; n++ {
 		disk := vfs.NewMem()
 		faults := vfs.NewFaults(disk)
@@ -81,6 +83,7 @@ func TestSplitSwapSurvivesKillDuringRecovery(t *testing.T) {
 }
 
 func TestDamagedSwapDoesNotDeleteTheActiveSegment(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewMem()
 	d := openDir(t, disk)
 	l := openLog(t, d)

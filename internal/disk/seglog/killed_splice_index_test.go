@@ -11,6 +11,7 @@ import (
 
 // A repaired batch must count for time lookups and for retention, however the repairing process ended.
 func TestRepairedBatchIsInTimeIndexAfterCrash(t *testing.T) {
+	t.Parallel()
 	const newest = 900_000
 	for name, damage := range map[string]func(b []byte){
 		"value":     func(b []byte) { b[bytes.Index(b, []byte("value 7"))]++ },

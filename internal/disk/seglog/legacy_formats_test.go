@@ -29,6 +29,7 @@ func mixedFormats(t *testing.T) [][]byte {
 }
 
 func TestLegacyEntriesOnEveryPath(t *testing.T) {
+	t.Parallel()
 	m, all := vfs.NewMem(), slices.Concat(mixedFormats(t)...)
 	mustAppend(t, openLog(t, openDir(t, m)), all)
 	m = m.AfterPowerLoss(1)
@@ -62,6 +63,7 @@ func TestLegacyEntriesOnEveryPath(t *testing.T) {
 }
 
 func TestDamagedLegacyMessageCostsOnlyItself(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	mustAppend(t, openLog(t, openDir(t, m)), slices.Concat(mixedFormats(t)[1:4]...))
 	m = m.AfterKill()

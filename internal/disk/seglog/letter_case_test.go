@@ -18,6 +18,7 @@ func (f caseIgnoringFS) Stat(name string) (fs.FileInfo, error) {
 }
 
 func TestOpen_RefusesNamesThatDifferOnlyInCase(t *testing.T) {
+	t.Parallel()
 	fsys := caseIgnoringFS{vfs.NewMem()}
 	d := openDir(t, fsys)
 	want := func(topic string, partition int32, wantErr error) {

@@ -52,6 +52,7 @@ func segmentBases(t testing.TB, m vfs.FS) (out []batch.Offset) {
 // A committed swap replaces the segments that it spans. The files of an uncommitted swap, deleted files and
 // orphaned indexes are removed.
 func TestInterruptedSwapsAreCompletedOrDiscarded(t *testing.T) {
+	t.Parallel()
 	m, want := diskWithLog(t, true)
 	bases := segmentBases(t, m)
 	// The replacement for the first two segments keeps all their batches.
@@ -90,6 +91,7 @@ func TestInterruptedSwapsAreCompletedOrDiscarded(t *testing.T) {
 
 // After a power loss, damage after the recovery point ends the log there, and later segments leave the log.
 func TestUnsyncedDamageEndsTheLog(t *testing.T) {
+	t.Parallel()
 	long.Test(t)
 	m, want := diskWithLog(t, false)
 	bases := segmentBases(t, m)
@@ -130,6 +132,7 @@ func TestUnsyncedDamageEndsTheLog(t *testing.T) {
 
 // A startup that fails after a kill, before it opens the logs, must not record a clean shutdown.
 func TestCloseWithUnrecoveredLogsIsNotClean(t *testing.T) {
+	t.Parallel()
 	for _, clean := range []bool{false, true} {
 		m, want := diskWithLog(t, clean)
 		m = m.AfterKill()
@@ -150,6 +153,7 @@ func TestCloseWithUnrecoveredLogsIsNotClean(t *testing.T) {
 
 // A flipped bit in any byte of an index after a clean shutdown changes the result of no read and no lookup.
 func TestFlippedIndexBytes(t *testing.T) {
+	t.Parallel()
 	m, want := diskWithLog(t, true)
 	times := func(l *Log) (out []TimedOffset) {
 		for ts := int64(990); ts < 1420; ts += 7 {
@@ -200,6 +204,7 @@ func TestFlippedIndexBytes(t *testing.T) {
 }
 
 func TestLookupsAgainstBruteForce(t *testing.T) {
+	t.Parallel()
 	g := rand.New(rand.NewPCG(5, 6))
 	l := openLog(t, openDir(t, vfs.NewMem()))
 	var all []int64
@@ -227,6 +232,7 @@ func TestLookupsAgainstBruteForce(t *testing.T) {
 
 // While a writer appends, rolls, flushes and applies retention, readers see only intact batches in order.
 func TestConcurrentReadersAndWriter(t *testing.T) {
+	t.Parallel()
 	d, err := OpenDir(vfs.OS(), t.TempDir(), quietOptions)
 	if err != nil {
 		t.Fatal(err)
@@ -308,6 +314,7 @@ func readUntilDone(t *testing.T, l *Log, done chan struct{}, seed int) {
 
 // A slice can be read to the end after its segment was deleted.
 func TestSliceOutlivesItsSegment(t *testing.T) {
+	t.Parallel()
 	d, err := OpenDir(vfs.OS(), t.TempDir(), quietOptions)
 	if err != nil {
 		t.Fatal(err)
@@ -451,6 +458,7 @@ func FuzzSegment(f *testing.F) {
 }
 
 func TestPowerCutKeepsRemovedBatchesInDamagedFiles(t *testing.T) {
+	t.Parallel()
 	size := len(oneBatch(t, 0, 3, 1000, 0))
 	for name, edit := range map[string]func([]byte) []byte{
 		"lost page":         func(b []byte) []byte { clear(b[size : 2*size]); return b },

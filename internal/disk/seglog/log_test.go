@@ -11,6 +11,7 @@ import (
 )
 
 func TestAppendReadReopen(t *testing.T) {
+	t.Parallel()
 	fsys := vfs.NewMem()
 	d := openDir(t, fsys)
 	l := openLog(t, d)
@@ -49,6 +50,7 @@ func TestAppendReadReopen(t *testing.T) {
 }
 
 func TestReadEveryOffsetAndBound(t *testing.T) {
+	t.Parallel()
 	l := openLog(t, openDir(t, vfs.NewMem()))
 	appendBatches(t, l, 30)
 	for from := batch.Offset(0); from <= 90; from++ {
@@ -79,6 +81,7 @@ func TestReadEveryOffsetAndBound(t *testing.T) {
 }
 
 func TestNewLogLeavesAnExistingSegmentAlone(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	l := openLog(t, openDir(t, m))
 	noErrors(t, m.MkdirAll("/data/t-0", 0o755), vfs.WriteInPlace(m, segmentFile(0), []byte("copied in"), true))

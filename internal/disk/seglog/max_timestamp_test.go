@@ -14,6 +14,7 @@ import (
 )
 
 func TestRetentionVerifiesTheAgeOfASegment(t *testing.T) {
+	t.Parallel()
 	shortenIndex := func(m *vfs.Mem) {
 		editFile(t, m, "/data/t-0/"+logdir.SegmentName(0)+logdir.SuffixTimeIndex, func(b []byte) []byte { return b[:12] })
 	}
@@ -55,6 +56,7 @@ func TestRetentionVerifiesTheAgeOfASegment(t *testing.T) {
 // Whichever bit of a segment or its time index is flipped, and whether or not a scrub has found it, the
 // segment expires neither early nor never.
 func TestRetentionWithOneFlippedBit(t *testing.T) {
+	t.Parallel()
 	long.Test(t)
 	synctest.Test(t, checkRetentionWithOneFlippedBit)
 }
@@ -104,6 +106,7 @@ func checkRetentionWithOneFlippedBit(t *testing.T) {
 }
 
 func TestRetentionWaitsAfterATransientErrorInItsCheck(t *testing.T) {
+	t.Parallel()
 	for n := 1; n < 8; n++ {
 		spec := Spec{Topic: "t", ID: testID, Config: DefaultConfig()}
 		spec.Config.IndexIntervalBytes, spec.Config.RetentionMs = 1, 10_000

@@ -67,6 +67,7 @@ func (r *moveFixture) finishAndCompare(t *testing.T) {
 }
 
 func TestMoveEndsWithTheFilesOfItsSource(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(150) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			disk, random := vfs.NewMem(), rand.New(rand.NewPCG(seed, 0))
@@ -106,7 +107,26 @@ func TestMoveEndsWithTheFilesOfItsSource(t *testing.T) {
 	}
 }
 
+func TestMoveIndexesAnAbortOnlyWithItsMarker(t *testing.T) {
+	t.Parallel()
+	r := newMove(t, vfs.NewMem())
+	r.catchUp(t)
+	marker := r.log.EndOffset() + 3 // the start of the second new batch
+	abort := AbortedTxn{ProducerID: 2, First: marker - 3, Last: marker, LastStable: marker + 1}
+	noErrors(t, r.append(2), r.log.AppendAborted(abort))
+	for _, want := range []bool{false, true} {
+		_, err := r.mover.Copy(1_000_000, 1)
+		active := r.mover.target.active()
+		indexed, loadErr := active.txn.load(active)
+		noErrors(t, err, loadErr)
+		if slices.Contains(indexed, abort) != want {
+			t.Fatalf("a copy that ends at %d has the aborts %v", r.mover.target.EndOffset(), indexed)
+		}
+	}
+}
+
 func TestResumedMoveCopiesOnlyWhatIsMissing(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewMem()
 	r := newMove(t, disk)
 	noErrors(t, r.copyAll(700))
@@ -121,6 +141,7 @@ func TestResumedMoveCopiesOnlyWhatIsMissing(t *testing.T) {
 
 // Apache's broker and earlier releases roll a future log wherever it is full.
 func TestMoveResumesFromAFutureLogWithOtherSegments(t *testing.T) {
+	t.Parallel()
 	for _, segmentBytes := range []int64{500, 1 << 20} {
 		disk := vfs.NewMem()
 		r := newMove(t, disk)
@@ -144,6 +165,7 @@ func targetHasStray(disk vfs.FS) bool {
 }
 
 func TestFutureLogIsKeptIfItsSourceHasLostRecordsSince(t *testing.T) {
+	t.Parallel()
 	for _, loss := range []string{"hole", "segment"} {
 		disk := vfs.NewMem()
 		r := newMove(t, disk)
@@ -166,6 +188,7 @@ func TestFutureLogIsKeptIfItsSourceHasLostRecordsSince(t *testing.T) {
 }
 
 func TestMoveCopiesDamageBeforeTheLogStart(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewMem()
 	r := newMove(t, disk)
 	editFile(t, disk, r.log.segments()[0].filePath(".log"), func(b []byte) []byte {
@@ -176,6 +199,7 @@ func TestMoveCopiesDamageBeforeTheLogStart(t *testing.T) {
 }
 
 func TestSourceIsVerifiedBeforeItsFutureLogIsDiscarded(t *testing.T) {
+	t.Parallel()
 	for _, damaged := range []bool{false, true} {
 		disk := vfs.NewMem()
 		r := newMove(t, disk)
@@ -196,6 +220,7 @@ func TestSourceIsVerifiedBeforeItsFutureLogIsDiscarded(t *testing.T) {
 }
 
 func TestMoveSkipsInvalidBytesAfterASegmentsLastBatch(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewMem()
 	r := newMove(t, disk)
 	noErrors(t, r.from.Close(1), r.to.Close(1))
@@ -220,6 +245,7 @@ func (w *watchedOpens) OpenFile(name string, flag int, perm fs.FileMode) (vfs.Fi
 }
 
 func TestMoveKeepsARepairOfTheChunkThatItIsCopying(t *testing.T) {
+	t.Parallel()
 	disk := &watchedOpens{vfs.NewMem(), func(string) {}}
 	r := newMove(t, disk)
 	editFile(t, disk, r.log.segments()[0].filePath(".log"), func(b []byte) []byte {
@@ -239,6 +265,7 @@ func TestMoveKeepsARepairOfTheChunkThatItIsCopying(t *testing.T) {
 }
 
 func TestResumedMoveReplacesSnapshotsThatAPowerLossHasTorn(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(10) {
 		disk := vfs.NewMem()
 		r := newMove(t, disk)

@@ -150,6 +150,7 @@ func (r *moveFixture) check(fsys vfs.FS) error {
 
 // A power loss or a kill after any file operation of a move loses nothing that was durable.
 func TestMoveSurvivesACrashAtEveryStep(t *testing.T) {
+	t.Parallel()
 	long.Test(t)
 	for n := 0; ; n++ {
 		m := vfs.NewMem()
@@ -180,6 +181,7 @@ func TestMoveSurvivesACrashAtEveryStep(t *testing.T) {
 
 // A full target directory fails the move but not the log. A later move succeeds once there is space.
 func TestMoveToAFullDirectory(t *testing.T) {
+	t.Parallel()
 	for nth := 1; nth < 60; nth++ {
 		f := vfs.NewFaults(vfs.NewMem())
 		f.Fail(vfs.OpWrite, "/two/t-0.", nth, vfs.Fault{Err: syscall.ENOSPC, Short: nth % 3 * 40, Forever: true})
@@ -212,6 +214,7 @@ func TestMoveToAFullDirectory(t *testing.T) {
 
 // The copy follows the source's truncations, start offset, aborted transactions, epochs and cleaned offset.
 func TestMoveFollowsTheLog(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	r := &moveFixture{t: t}
 	if err := r.open(m); err != nil {
@@ -271,6 +274,7 @@ func TestMoveFollowsTheLog(t *testing.T) {
 
 // Records that were deleted just before the end of a move stay deleted after a kill.
 func TestMoveKeepsDeletedRecordsDeleted(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	r := &moveFixture{t: t}
 	err := r.open(m)
@@ -298,6 +302,7 @@ func TestMoveKeepsDeletedRecordsDeleted(t *testing.T) {
 
 // A move keeps the start offset of an empty log, and the end offset of a log that ends in a gap.
 func TestMoveKeepsOffsetsWithoutRecords(t *testing.T) {
+	t.Parallel()
 	r := &moveFixture{t: t}
 	if err := r.open(vfs.NewMem()); err != nil {
 		t.Fatal(err)
@@ -335,6 +340,7 @@ func TestMoveKeepsOffsetsWithoutRecords(t *testing.T) {
 
 // After a kill, only the tail of a copy is verified, even if there was no checkpoint since the move began.
 func TestKillWhileCopyingReadsTheTailOnly(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	writeLargeLog(t, m, 800) // 16 MB
 	m = m.AfterKill()
@@ -368,6 +374,7 @@ func TestKillWhileCopyingReadsTheTailOnly(t *testing.T) {
 // A follower truncates while Copy runs. The removed offsets are not a gap that compaction left: if the copy
 // skipped them, it would never get the records that replace them.
 func TestMoveOfALogThatIsTruncatedDuringCopy(t *testing.T) {
+	t.Parallel()
 	r, target := &moveFixture{t: t}, vfs.NewFaults(vfs.NewMem())
 	err := r.open(target)
 	if err == nil {

@@ -11,6 +11,7 @@ import (
 
 // The source of a move is truncated and refilled between two steps, and its leader epochs do not show it.
 func TestMoveFollowsRewritesThatEpochsDoNotShow(t *testing.T) {
+	t.Parallel()
 	var r *moveFixture
 	must := func(err error) {
 		t.Helper()

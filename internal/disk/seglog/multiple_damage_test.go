@@ -52,6 +52,7 @@ func damageHeaders(r *rand.Rand, raw []byte, positions []int, fullScan bool) (b 
 
 // Without a power loss, several damaged headers in one log cost those batches and no others.
 func TestSeveralDamagedBatches(t *testing.T) {
+	t.Parallel()
 	all, want := disksWithoutPowerLoss(t)
 	for shutdown, image := range all {
 		bases := segmentBases(t, image)
@@ -77,6 +78,7 @@ func TestSeveralDamagedBatches(t *testing.T) {
 // After a clean shutdown, readers are the first to meet damaged base offsets. A read at any offset must
 // return records or an error, because an empty result would make a consumer wait forever.
 func TestReadersOfDamagedBaseOffsets(t *testing.T) {
+	t.Parallel()
 	image, _ := diskWithLog(t, true)
 	bases := segmentBases(t, image)
 	for seed := range uint64(200) {
@@ -132,6 +134,7 @@ func checkOnlyBatchesLost(l *Log, want []byte, damaged map[batch.Offset]bool) er
 // A base offset beyond the range of the segment's indexes is damage, even in the last batch, where no
 // successor shows it. If it were trusted, the log would continue from that offset.
 func TestBaseOffsetBeyondTheIndexRangeIsCorrected(t *testing.T) {
+	t.Parallel()
 	image, want := diskWithLog(t, false)
 	bases := segmentBases(t, image)
 	name, raw := readLogFile(t, image, bases[len(bases)-1])

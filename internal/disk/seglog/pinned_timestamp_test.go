@@ -16,6 +16,7 @@ func firstTimeIndex() string {
 }
 
 func TestPinnedTimestampIncludesSplicedBatch(t *testing.T) {
+	t.Parallel()
 	disk, spec := sealedWithLateBatch(t)
 	good := oneBatch(t, lateOffset, 3, lateTime, 0)
 	editFile(t, disk, segmentFile(0), func(b []byte) []byte { clear(b[bytes.Index(b, good):][35:43]); return b })
@@ -35,6 +36,7 @@ func TestPinnedTimestampIncludesSplicedBatch(t *testing.T) {
 }
 
 func TestPinnedTimestampAllowsFramingRepair(t *testing.T) {
+	t.Parallel()
 	for _, emptyIndex := range []bool{false, true} {
 		disk, spec := sealedWithLateBatch(t)
 		damaged := oneBatch(t, 300, 3, 1000, 0)
@@ -51,6 +53,7 @@ func TestPinnedTimestampAllowsFramingRepair(t *testing.T) {
 
 // The segment has two damaged batches. The time index alone knows the timestamp of the second.
 func TestPinnedTimestampOfSecondHoleSurvivesSplice(t *testing.T) {
+	t.Parallel()
 	disk, spec := sealedWithLateBatch(t)
 	first, late := oneBatch(t, 300, 3, 1000, 0), oneBatch(t, lateOffset, 3, lateTime, 0)
 	editFile(t, disk, segmentFile(0), func(b []byte) []byte {
@@ -68,6 +71,7 @@ func TestPinnedTimestampOfSecondHoleSurvivesSplice(t *testing.T) {
 
 // With an empty time index, the largest timestamp comes from the headers, one of which has a damaged length.
 func TestPinnedTimestampCoversBatchesAfterDamagedLength(t *testing.T) {
+	t.Parallel()
 	disk, spec := sealedWithLateBatch(t)
 	damaged := oneBatch(t, 300, 3, 1000, 0)
 	editFile(t, disk, segmentFile(0), func(b []byte) []byte { clear(b[bytes.Index(b, damaged):][8:12]); return b })
@@ -80,6 +84,7 @@ func TestPinnedTimestampCoversBatchesAfterDamagedLength(t *testing.T) {
 
 // A repair is killed at each file operation. A length in that segment is damaged after the next clean stop.
 func TestPinnedTimestampAfterKilledSpliceAndLaterDamage(t *testing.T) {
+	t.Parallel()
 	original, spec := sealedWithLateBatch(t)
 	first, second := oneBatch(t, 300, 3, 1000, 0), oneBatch(t, 600, 3, 1000, 0)
 	editFile(t, original, segmentFile(0), func(b []byte) []byte { b[bytes.Index(b, first)+len(first)-1]++; return b })
@@ -106,6 +111,7 @@ func TestPinnedTimestampAfterKilledSpliceAndLaterDamage(t *testing.T) {
 }
 
 func TestPinnedTimestampErrorDoesNotEndRepairs(t *testing.T) {
+	t.Parallel()
 	disk, spec := sealedWithLateBatch(t)
 	damaged := oneBatch(t, 300, 3, 1000, 0)
 	editFile(t, disk, segmentFile(0), func(b []byte) []byte { clear(b[bytes.Index(b, damaged):][8:12]); return b })

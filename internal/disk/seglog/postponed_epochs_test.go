@@ -33,6 +33,7 @@ func countDirtyEpochs(logs []*Log) (n int) {
 }
 
 func TestLogsWithoutAFolderTakeNoTurn(t *testing.T) {
+	t.Parallel()
 	long.Test(t)
 	d := openDir(t, vfs.NewMem())
 	logs := openPartitions(t, d, 20*flushesPerCheckpoint)
@@ -53,6 +54,7 @@ func TestLogsWithoutAFolderTakeNoTurn(t *testing.T) {
 }
 
 func TestCrashesWithPostponedEpochFilesKeepSyncedBatches(t *testing.T) {
+	t.Parallel()
 	long.Test(t)
 	options := quietOptions
 	options.JournalBytes, options.SyncsAllLogs = 1<<20, true
@@ -122,6 +124,7 @@ func changeAtRandom(t *testing.T, r *rand.Rand, l *Log, e batch.Epoch) {
 
 // Apache's broker does not recover a segment that ends at the recovery point, so it trusts that time index.
 func TestCheckpointSyncsTheIndexesOfRolledLogs(t *testing.T) {
+	t.Parallel()
 	long.Test(t)
 	fsys := vfs.NewMem()
 	d := openDir(t, fsys)
@@ -169,6 +172,7 @@ func TestCheckpointSyncsTheIndexesOfRolledLogs(t *testing.T) {
 }
 
 func TestIdleDirectoryWritesNewEpochs(t *testing.T) {
+	t.Parallel()
 	d := openDir(t, vfs.NewMem())
 	logs := openPartitions(t, d, 1)
 	appendBatches(t, logs[0], 1)
@@ -182,6 +186,7 @@ func TestIdleDirectoryWritesNewEpochs(t *testing.T) {
 
 // A start rewrites the indexes of a segment that ends at the recovery point. Apache's broker trusts them.
 func TestCheckpointSyncsSealedIndexesAfterARestart(t *testing.T) {
+	t.Parallel()
 	long.Test(t)
 	fsys := vfs.NewMem()
 	d := openDir(t, fsys)

@@ -30,6 +30,7 @@ func appendAndSnapshot(t *testing.T, l *Log) batch.Offset {
 }
 
 func TestAppendsContinueWhileASupersededSnapshotIsRemoved(t *testing.T) {
+	t.Parallel()
 	fsys := &removalHook{FS: vfs.NewMem()}
 	l := openLog(t, openDir(t, fsys))
 	appendAndSnapshot(t, l)
@@ -45,6 +46,7 @@ func TestAppendsContinueWhileASupersededSnapshotIsRemoved(t *testing.T) {
 }
 
 func TestASnapshotThatWasNotWrittenSupersedesNone(t *testing.T) {
+	t.Parallel()
 	l := openLog(t, openDir(t, vfs.NewMem()))
 	only := appendAndSnapshot(t, l)
 	appendBatches(t, l, 1)
@@ -55,6 +57,7 @@ func TestASnapshotThatWasNotWrittenSupersedesNone(t *testing.T) {
 }
 
 func TestACheckpointSyncsTheSnapshotOfARollWithoutDelayingFlushes(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		disk, release := vfs.NewMem(), make(chan struct{})
 		faults := vfs.NewFaults(disk)

@@ -23,6 +23,7 @@ func (p *purgeBeforeSync) SyncDir(name string) error {
 
 // A topic is deleted while retention is between its flush and the sync of the snapshot.
 func TestPurgeDuringASnapshotsSyncDoesNotFailTheDirectory(t *testing.T) {
+	t.Parallel()
 	fsys := &purgeBeforeSync{FS: vfs.NewMem()}
 	d := openDir(t, fsys)
 	fsys.purge = func() { d.PurgeDeletedNow() }

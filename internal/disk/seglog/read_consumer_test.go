@@ -12,6 +12,7 @@ import (
 
 // From any offset and with any limit, a consumer gets every batch with records, and an empty one only at the end.
 func TestReadForConsumer(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(500) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		spec := Spec{Topic: "t", ID: testID, Config: DefaultConfig()}
@@ -51,6 +52,7 @@ func TestReadForConsumer(t *testing.T) {
 }
 
 func TestReadForConsumerSkipsOnlyIntactEmptyBatches(t *testing.T) {
+	t.Parallel()
 	for name, test := range map[string]struct {
 		from, want batch.Offset
 		damage     byte
@@ -82,6 +84,7 @@ func TestReadForConsumerSkipsOnlyIntactEmptyBatches(t *testing.T) {
 }
 
 func TestReadForConsumerSendsALastEmptiedBatchOfALaterPartition(t *testing.T) {
+	t.Parallel()
 	l := openLog(t, openDir(t, vfs.NewMem()))
 	mustAppend(t, l, batch.View(oneBatch(t, 0, 2, 1000, 1)).AppendEmpty(nil))
 	s, err := l.ReadForConsumer(0, l.EndOffset(), 1<<20, false)
@@ -93,6 +96,7 @@ func TestReadForConsumerSendsALastEmptiedBatchOfALaterPartition(t *testing.T) {
 
 // kafkajs never passes a reply that has only an empty batch, and kafka-go panics on two in a row.
 func TestReadForConsumerAmongTheFillersOfAMirror(t *testing.T) {
+	t.Parallel()
 	// R has records, f fills a gap, and e is a producer's emptied batch.
 	for layout, want := range map[string][]string{
 		"fR":      {"R"},

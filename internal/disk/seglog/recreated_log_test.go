@@ -12,6 +12,7 @@ import (
 // A new log inherits neither the recovery point, the start offset nor the cleaned offset of a deleted log of
 // the same name, even if the process is killed before the next checkpoint.
 func TestRecreatedLogInheritsNoCheckpoints(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	d := openDir(t, m)
 	old := openLog(t, d)

@@ -13,6 +13,7 @@ import (
 )
 
 func TestReadErrorInRescanKeepsTimestamps(t *testing.T) {
+	t.Parallel()
 	const newest, batches = 900_000, 3000
 	disk, spec := vfs.NewMem(), Spec{Topic: "t", ID: testID, Config: DefaultConfig()}
 	spec.Config.RetentionMs = 100_000
@@ -48,6 +49,7 @@ func TestReadErrorInRescanKeepsTimestamps(t *testing.T) {
 }
 
 func TestKilledSpliceKeepsTimestamp(t *testing.T) {
+	t.Parallel()
 	const newest = 900_000
 	for _, hintFails := range []bool{false, true} {
 		t.Run(fmt.Sprintf("hintFails=%t", hintFails), func(t *testing.T) {
@@ -88,6 +90,7 @@ func TestKilledSpliceKeepsTimestamp(t *testing.T) {
 }
 
 func TestHintedRescanOnFullDiskKeepsHoles(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewMem()
 	l := logWithTwoHoles(t, disk)
 	scrubAll(t, l)
@@ -105,6 +108,7 @@ func TestHintedRescanOnFullDiskKeepsHoles(t *testing.T) {
 }
 
 func TestRefusedSwapKeepsTheOldSegment(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewMem()
 	d := openDir(t, disk)
 	l := openLog(t, d)

@@ -46,6 +46,7 @@ func replace(l *Log, batches [][]byte) (r *Replacement, swapped bool, err error)
 }
 
 func TestReplacement_CompletesALog(t *testing.T) {
+	t.Parallel()
 	fsys := vfs.NewMem()
 	d := openDir(t, fsys)
 	l, batches := logToReplace(t, d)
@@ -70,6 +71,7 @@ func TestReplacement_CompletesALog(t *testing.T) {
 }
 
 func TestReplacement_OfALogThatIsNotOpen(t *testing.T) {
+	t.Parallel()
 	fsys := vfs.NewMem()
 	d := openDir(t, fsys)
 	l, batches := logToReplace(t, d)
@@ -85,6 +87,7 @@ func TestReplacement_OfALogThatIsNotOpen(t *testing.T) {
 }
 
 func TestReplacement_NoticesATruncation(t *testing.T) {
+	t.Parallel()
 	l, _ := logToReplace(t, openDir(t, vfs.NewMem()))
 	r := l.dir.StartReplacement(l.spec, l, noProducers)
 	noErrors(t, l.TruncateTo(2))
@@ -94,6 +97,7 @@ func TestReplacement_NoticesATruncation(t *testing.T) {
 }
 
 func TestReplacement_AnErrorLeavesOneWholeLog(t *testing.T) {
+	t.Parallel()
 	for _, op := range []vfs.Op{vfs.OpOpen, vfs.OpRead, vfs.OpWrite, vfs.OpSync, vfs.OpSyncDir, vfs.OpRename} {
 		for n, failed := 1, true; failed; n++ {
 			faults := vfs.NewFaults(vfs.NewMem())

@@ -49,6 +49,7 @@ func wantLateBatch(t *testing.T, l *Log, faults *vfs.Faults, n int) {
 }
 
 func TestLateBatchSurvivesRestartAfterFailedRescan(t *testing.T) {
+	t.Parallel()
 	disk, spec := sealedWithLateBatch(t)
 	for n := 1; n < 10; n++ {
 		faults := vfs.NewFaults(disk.AfterKill())
@@ -62,6 +63,7 @@ func TestLateBatchSurvivesRestartAfterFailedRescan(t *testing.T) {
 }
 
 func TestLateBatchSurvivesTwoReadErrorsInRescan(t *testing.T) {
+	t.Parallel()
 	disk, spec := sealedWithLateBatch(t)
 	for n := 2; n < 6; n++ {
 		faults := vfs.NewFaults(disk.AfterKill())
@@ -75,6 +77,7 @@ func TestLateBatchSurvivesTwoReadErrorsInRescan(t *testing.T) {
 }
 
 func TestLateBatchSurvivesReadErrorInSplice(t *testing.T) {
+	t.Parallel()
 	disk, spec := sealedWithLateBatch(t)
 	good := oneBatch(t, lateOffset, 3, lateTime, 0)
 	editFile(t, disk, segmentFile(0), func(b []byte) []byte { clear(b[bytes.Index(b, good):][35:43]); return b })
@@ -92,6 +95,7 @@ func TestLateBatchSurvivesReadErrorInSplice(t *testing.T) {
 }
 
 func TestLateBatchIndexIsRebuiltOnce(t *testing.T) {
+	t.Parallel()
 	disk, spec := sealedWithLateBatch(t)
 	editFile(t, disk, strings.TrimSuffix(segmentFile(0), logdir.SuffixLog)+logdir.SuffixIndex,
 		func(b []byte) []byte { b[len(b)-1]++; return b })
@@ -104,6 +108,7 @@ func TestLateBatchIndexIsRebuiltOnce(t *testing.T) {
 }
 
 func TestLateBatchIsFoundDuringRescan(t *testing.T) {
+	t.Parallel()
 	disk, spec := sealedWithLateBatch(t)
 	faults := vfs.NewFaults(disk)
 	l := openLoadedSpec(t, faults, spec)

@@ -25,6 +25,7 @@ func openWithReserve(t *testing.T, fsys vfs.FS) (*Log, *reserve.Reserve) {
 }
 
 func TestReserveReleasesWhatIsNeededAndComesBeforeAppends(t *testing.T) {
+	t.Parallel()
 	for name, limit := range map[string]func(vfs.Usage) vfs.Usage{
 		"bytes":  func(u vfs.Usage) vfs.Usage { return vfs.Usage{Bytes: u.Bytes} },
 		"inodes": func(u vfs.Usage) vfs.Usage { return vfs.Usage{Inodes: u.Inodes} },
@@ -50,6 +51,7 @@ func TestReserveReleasesWhatIsNeededAndComesBeforeAppends(t *testing.T) {
 }
 
 func TestDeletedFilesAreRemovedBeforeTheReserveIsUsed(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	l, r := openWithReserve(t, m)
 	if n, err := l.DeleteBefore(l.EndOffset()); n == 0 || err != nil {
@@ -62,6 +64,7 @@ func TestDeletedFilesAreRemovedBeforeTheReserveIsUsed(t *testing.T) {
 }
 
 func TestSegmentsAreDeletedOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	faults := vfs.NewFaults(m)
 	l := openLog(t, openDir(t, faults))
@@ -81,6 +84,7 @@ func TestSegmentsAreDeletedOnAFullDisk(t *testing.T) {
 }
 
 func TestAppendThatFillsTheDiskLeavesNothing(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	l := openLog(t, openDir(t, m))
 	l.SetConfig(DefaultConfig())

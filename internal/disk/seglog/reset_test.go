@@ -8,6 +8,7 @@ import (
 
 // A new replica of a partition whose first records are deleted starts at the leader's log start.
 func TestStartOfANewLogSurvivesAPowerCut(t *testing.T) {
+	t.Parallel()
 	for name, prepare := range map[string]func(*Log) error{
 		"no folder":       func(*Log) error { return nil },
 		"unsynced folder": (*Log).CreateOnDisk,
@@ -30,6 +31,7 @@ func TestStartOfANewLogSurvivesAPowerCut(t *testing.T) {
 }
 
 func TestStartupSyncsAFirstSegmentBeforeItsRecoveryPointIsSaved(t *testing.T) {
+	t.Parallel()
 	spec := Spec{Topic: "t", ID: testID, Config: testConfig()}
 	m := vfs.NewMem()
 	l, err := openDir(t, m).Open(spec)
@@ -47,6 +49,7 @@ func TestStartupSyncsAFirstSegmentBeforeItsRecoveryPointIsSaved(t *testing.T) {
 
 // A follower starts at the leader's log start, and again at the base of the batch that contains that offset.
 func TestStartIsSavedAgainAfterAResetBelowIt(t *testing.T) {
+	t.Parallel()
 	spec := Spec{Topic: "t", ID: testID, Config: testConfig()}
 	m := vfs.NewMem()
 	l, err := openDir(t, m).Open(spec)

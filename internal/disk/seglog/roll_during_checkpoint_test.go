@@ -8,6 +8,7 @@ import (
 )
 
 func TestRollOfACompactedLogDoesNotWaitForACheckpoint(t *testing.T) {
+	t.Parallel()
 	d := openDir(t, vfs.NewMem())
 	l := openLog(t, d)
 	cfg := l.Config()

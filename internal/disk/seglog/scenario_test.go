@@ -24,6 +24,7 @@ type scenario struct {
 }
 
 func TestScenarios(t *testing.T) {
+	t.Parallel()
 	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, path string) {
 		s := &scenario{t: t, fsys: vfs.NewMem(), cfg: DefaultConfig(), now: 1000}
 		s.cfg.IndexIntervalBytes = 150

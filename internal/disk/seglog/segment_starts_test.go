@@ -10,6 +10,7 @@ import (
 )
 
 func TestSegmentStarts(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	noErrors(t, m.MkdirAll("/data/t-0", 0o755),
 		vfs.WriteFile(m, segmentFile(0), oneBatch(t, 0, 3, 1, 1)),

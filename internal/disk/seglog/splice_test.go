@@ -20,6 +20,7 @@ func scrubAll(t *testing.T, l *Log) []*HoleError {
 }
 
 func TestScrubAndSplice(t *testing.T) {
+	t.Parallel()
 	build := func(value string, records ...batch.Record) []byte {
 		records[0].Value = []byte(value)
 		v, err := batch.Build(nil, batch.MetaWithoutProducer(3, 0, 1000), records)
@@ -62,6 +63,7 @@ func TestScrubAndSplice(t *testing.T) {
 }
 
 func TestSpliceEndsARunningCompaction(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	d := openDir(t, m)
 	l := openLog(t, d)
@@ -81,6 +83,7 @@ func TestSpliceEndsARunningCompaction(t *testing.T) {
 }
 
 func TestSpliceDropsAnAbortThatWasACommit(t *testing.T) {
+	t.Parallel()
 	build := func(o batch.Offset, control bool, key ...byte) []byte {
 		meta := batch.Meta{BaseOffset: o, ProducerID: 7, Transactional: true, Control: control}
 		v, err := batch.Build(nil, meta, []batch.Record{{Key: key, Value: make([]byte, 6)}})
@@ -101,6 +104,7 @@ func TestSpliceDropsAnAbortThatWasACommit(t *testing.T) {
 }
 
 func TestSpliceAsksForAReplayIfDamageLookedTransactional(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	l := openLog(t, openDir(t, m))
 	appendBatches(t, l, 10)
@@ -112,6 +116,7 @@ func TestSpliceAsksForAReplayIfDamageLookedTransactional(t *testing.T) {
 }
 
 func TestScrubOfOneBatchReadsOnlyThatBatch(t *testing.T) {
+	t.Parallel()
 	l := openLog(t, openDir(t, vfs.NewMem()))
 	appendBatches(t, l, 10)
 	next, read, err := l.Scrub(3, 1)

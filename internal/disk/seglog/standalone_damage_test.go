@@ -60,6 +60,7 @@ func readLogFiles(t *testing.T, m vfs.FS) map[string]string {
 // If intact batches follow the damage, in the same segment or a later one, a standalone log refuses to open.
 // The error names the file and the position, and no log file changes, however often it is tried.
 func TestStandaloneLogRefusesToOpenWithDamage(t *testing.T) {
+	t.Parallel()
 	m, spec, _ := standaloneLog(t)
 	bases := segmentBases(t, m)
 	if len(bases) < 3 {
@@ -105,6 +106,7 @@ func checkRefusesToOpen(t *testing.T, m *vfs.Mem, spec Spec, name string, pos, b
 
 // Damage that no intact batch follows is an interrupted write. It is truncated, and all earlier batches stay.
 func TestStandaloneLogTruncatesATornTail(t *testing.T) {
+	t.Parallel()
 	m, spec, want := standaloneLog(t)
 	bases := segmentBases(t, m)
 	name, raw := readLogFile(t, m, bases[len(bases)-1])

@@ -26,6 +26,7 @@ func threeSegments(t *testing.T) *vfs.Mem {
 }
 
 func TestSurveyTellsLossFromDamage(t *testing.T) {
+	t.Parallel()
 	disk, size := threeSegments(t), len(oneBatch(t, 597, 3, 0, 0))
 	for name, c := range map[string]struct {
 		edit func([]byte) []byte
@@ -55,6 +56,7 @@ func TestSurveyTellsLossFromDamage(t *testing.T) {
 }
 
 func TestSurveyOfAMissingSegment(t *testing.T) {
+	t.Parallel()
 	m, tp := threeSegments(t), TopicPartition{Topic: "t"}
 	noErrors(t, m.Remove(segmentFile(0)))
 	s, err := survey.Dir(m, "/data")
@@ -73,6 +75,7 @@ func TestSurveyOfAMissingSegment(t *testing.T) {
 }
 
 func TestReadBatchesTellsATornTailFromDamage(t *testing.T) {
+	t.Parallel()
 	m, count := threeSegments(t), 0
 	editFile(t, m, segmentFile(0), func(b []byte) []byte { return b[:len(b)-1] })
 	editFile(t, m, segmentFile(300), func(b []byte) []byte { b[200]++; return b })
@@ -86,6 +89,7 @@ func TestReadBatchesTellsATornTailFromDamage(t *testing.T) {
 }
 
 func TestSaveTopicID(t *testing.T) {
+	t.Parallel()
 	disk, id := vfs.NewMem(), [16]byte{7}
 	d := openDir(t, disk)
 	l := openLog(t, d)
@@ -100,6 +104,7 @@ func TestSaveTopicID(t *testing.T) {
 }
 
 func TestConfirmedEpoch_NeedsTheBatchAndTheCheckpoint(t *testing.T) {
+	t.Parallel()
 	fsys := vfs.NewMem()
 	d := openDir(t, fsys)
 	mustAppend(t, openLog(t, d), oneBatch(t, 0, 1, 1000, 4))

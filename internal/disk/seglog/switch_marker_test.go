@@ -12,6 +12,7 @@ import (
 
 // Whichever step of Move.Finish fails, a folder that will not take the next records has the marker.
 func TestOnlyTheCurrentFolderLosesItsSwitchMarker(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		op                vfs.Op
 		path              string
@@ -50,6 +51,7 @@ func TestOnlyTheCurrentFolderLosesItsSwitchMarker(t *testing.T) {
 }
 
 func TestSwitchMarkerOfAClosedFolderSurvivesAPowerCut(t *testing.T) {
+	t.Parallel()
 	disk, f := vfs.NewMem(), &logdir.Folder{Path: "/t-0"}
 	if err := survey.CreateSwitchMarker(disk, f); err == nil {
 		t.Error("marked a folder that does not exist")

@@ -35,6 +35,7 @@ func wantEpochs(t *testing.T, l *Log, want ...EpochEntry) {
 }
 
 func TestTiered_LocalDeletionKeepsTheLogStartAndItsEpochs(t *testing.T) {
+	t.Parallel()
 	l, batches := openTiered(t)
 	l.PinLeaderStart()
 	if _, err := l.DeleteBefore(4); err != nil || l.LocalStart() != 4 || l.LogStart() != 0 {
@@ -49,6 +50,7 @@ func TestTiered_LocalDeletionKeepsTheLogStartAndItsEpochs(t *testing.T) {
 }
 
 func TestTiered_ExportDescribesASealedSegment(t *testing.T) {
+	t.Parallel()
 	l, batches := openTiered(t)
 	sealed, err := l.SealedSegmentsFrom(3)
 	if err != nil || len(sealed) != 2 || sealed[0].Base != 2 || sealed[0].End != 4 {
@@ -74,6 +76,7 @@ func TestTiered_ExportDescribesASealedSegment(t *testing.T) {
 }
 
 func TestTiered_RestartAfterARemotePrefix(t *testing.T) {
+	t.Parallel()
 	l, _ := openTiered(t)
 	prefix := &RemotePrefix{
 		LogStart: 1, Epochs: []EpochEntry{{Epoch: 3, Start: 8}, {Epoch: 4, Start: 10}}, Producers: batch.AppendProducers(nil, nil),
@@ -95,6 +98,7 @@ func TestTiered_RestartAfterARemotePrefix(t *testing.T) {
 }
 
 func TestMemorySlice(t *testing.T) {
+	t.Parallel()
 	entry := oneBatch(t, 4, 2, 100, 7)
 	s := MemorySlice(entry)
 	defer s.Release()
@@ -124,6 +128,7 @@ func (h *syncDirHook) SyncDir(name string) error {
 }
 
 func TestRetentionDoesNotWaitForACheckpoint(t *testing.T) {
+	t.Parallel()
 	fsys := &syncDirHook{FS: vfs.NewMem()}
 	d := openDir(t, fsys)
 	l := openLog(t, d)

@@ -39,6 +39,7 @@ func (f *largeReadFile) ReadAt(b []byte, pos int64) (int, error) {
 }
 
 func TestTimeSearchDuringTruncation(t *testing.T) {
+	t.Parallel()
 	disk, spec := sealedWithLateBatch(t)
 	hooked := &largeReadFS{FS: disk}
 	l := openLoadedSpec(t, hooked, spec)
@@ -57,12 +58,14 @@ func wantOffsetForTime(t *testing.T, l *Log, ts int64, want batch.Offset) {
 }
 
 func TestTimeSearchRepairsFirstBatch(t *testing.T) {
+	t.Parallel()
 	disk, spec := sealedWithLateBatch(t)
 	editFile(t, disk, segmentFile(0), func(b []byte) []byte { clear(b[8:12]); return b })
 	wantOffsetForTime(t, openLoadedSpec(t, disk, spec), lateTime, lateOffset)
 }
 
 func TestTimeSearchBesideUnrepairableTail(t *testing.T) {
+	t.Parallel()
 	disk, spec := sealedWithLateBatch(t)
 	editFile(t, disk, segmentFile(0), func(b []byte) []byte { return append(b, make([]byte, 10)...) })
 	editFile(t, disk, strings.TrimSuffix(segmentFile(0), logdir.SuffixLog)+logdir.SuffixTimeIndex, func([]byte) []byte { return nil })

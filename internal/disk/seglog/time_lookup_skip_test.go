@@ -18,6 +18,7 @@ func batchPosition(b []byte, base uint64) (pos int) {
 }
 
 func TestTimeSearchWithLengthEndingNearSegmentEnd(t *testing.T) {
+	t.Parallel()
 	for _, rest := range []int{1, 25, 26} {
 		disk, spec := sealedWithLateBatch(t)
 		editFile(t, disk, segmentFile(0), func(b []byte) []byte {
@@ -33,6 +34,7 @@ func TestTimeSearchWithLengthEndingNearSegmentEnd(t *testing.T) {
 }
 
 func TestTimeSearchInDamagedSegmentDuringTruncation(t *testing.T) {
+	t.Parallel()
 	disk, spec := sealedWithLateBatch(t)
 	l := openLoadedSpec(t, disk, spec)
 	noErrors(t, l.TruncateTo(lateOffset))
@@ -52,6 +54,7 @@ func TestTimeSearchInDamagedSegmentDuringTruncation(t *testing.T) {
 }
 
 func TestTimeSearchBesideLongerStrayTail(t *testing.T) {
+	t.Parallel()
 	for _, stray := range []int{25, 26, 60, 61, 4096} {
 		disk, spec := sealedWithLateBatch(t)
 		editFile(t, disk, segmentFile(0), func(b []byte) []byte { return append(b, make([]byte, stray)...) })

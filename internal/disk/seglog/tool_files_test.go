@@ -10,6 +10,7 @@ import (
 )
 
 func TestFilesThatToolsExpectExistWhileTheLogIsOpen(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	l := openLog(t, openDir(t, m))
 	l.dir.CreateFilesForExternalTools()

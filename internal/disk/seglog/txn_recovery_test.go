@@ -12,6 +12,7 @@ import (
 
 // After a power loss, ext4 can show an unsynced file with its size but without its content.
 func TestZeroedTxnIndexAbortsNothing(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	l := openLog(t, openDir(t, m))
 	appendBatches(t, l, 2)
@@ -23,6 +24,7 @@ func TestZeroedTxnIndexAbortsNothing(t *testing.T) {
 }
 
 func TestAbortSurvivesALackOfDescriptors(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	faults := vfs.NewFaults(m)
 	d := openDir(t, faults)

@@ -9,6 +9,7 @@ import (
 )
 
 func TestSavedStartHidesTheSegmentsOfAnUnfinishedDeletion(t *testing.T) {
+	t.Parallel()
 	fsys := vfs.NewMem()
 	l := openLog(t, openDir(t, fsys))
 	appendBatches(t, l, 3)
@@ -50,6 +51,7 @@ func beginDeletingAll(t *testing.T, fsys vfs.FS) *Log {
 }
 
 func TestFinishDeletionKeepsTheSnapshotThatAFailedResetLeft(t *testing.T) {
+	t.Parallel()
 	mem := vfs.NewMem()
 	faults := vfs.NewFaults(mem)
 	l := beginDeletingAll(t, faults)

@@ -16,6 +16,7 @@ import (
 // Apache's follower of a compacted topic starts a segment at the next batch that it gets, which can leave a
 // gap after the recovery point. Only the topic's configuration tells that from a power loss.
 func TestRecoverUnopenedDoesNotGuessTheCleanupPolicy(t *testing.T) {
+	t.Parallel()
 	for _, compacted := range []bool{true, false} {
 		m := vfs.NewMem()
 		noErrors(t, m.MkdirAll("/data/t-0", 0o755),
@@ -40,6 +41,7 @@ func TestRecoverUnopenedDoesNotGuessTheCleanupPolicy(t *testing.T) {
 
 // Without an entry in the checkpoint, only the leader epochs show where a tiered log starts.
 func TestRecoverUnopenedKeepsTheEpochsOfRemoteOffsets(t *testing.T) {
+	t.Parallel()
 	for tiered, want := range map[bool][]EpochEntry{true: {{Epoch: 0, Start: 2}, {Epoch: 1, Start: 6}}, false: {{Epoch: 1, Start: 9}}} {
 		m := vfs.NewMem()
 		noErrors(t, m.MkdirAll("/data/t-0", 0o755),
@@ -59,6 +61,7 @@ func TestRecoverUnopenedKeepsTheEpochsOfRemoteOffsets(t *testing.T) {
 }
 
 func TestKeptEpochsCauseNoWarningAboutTheLogEnd(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	noErrors(t, m.MkdirAll("/data/t-0", 0o755),
 		vfs.WriteFile(m, segmentFile(9), oneBatch(t, 9, 3, 1, 1)),
@@ -79,6 +82,7 @@ func TestKeptEpochsCauseNoWarningAboutTheLogEnd(t *testing.T) {
 
 // The end that a clean shutdown has recorded bounds the offsets of damaged batches.
 func TestKeptEpochsDoNotChangeTheEndOfADamagedLog(t *testing.T) {
+	t.Parallel()
 	intact := slices.Concat(oneBatch(t, 9, 3, 1, 1), oneBatch(t, 12, 3, 1, 1), oneBatch(t, 15, 3, 1, 1))
 	endAfterDamage := func(pos int, epochStart batch.Offset) batch.Offset {
 		m := vfs.NewMem()
@@ -101,6 +105,7 @@ func TestKeptEpochsDoNotChangeTheEndOfADamagedLog(t *testing.T) {
 }
 
 func TestLackOfDescriptorsDoesNotLowerTheAssumedLogStart(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	noErrors(t, m.MkdirAll("/data/t-0", 0o755),
 		vfs.WriteFile(m, segmentFile(9), oneBatch(t, 9, 3, 1, 1)),

@@ -21,6 +21,7 @@ func openWithDamagedLength(t *testing.T, emptyTimeIndex bool) *Log {
 }
 
 func TestUnreadTimesAreNotSkippedByLookup(t *testing.T) {
+	t.Parallel()
 	for _, emptyTimeIndex := range []bool{false, true} {
 		l := openWithDamagedLength(t, emptyTimeIndex)
 		if got, _, err := l.OffsetForTime(lateTime, new(batch.Decompressor)); err == nil && got.Offset != lateOffset {
@@ -30,6 +31,7 @@ func TestUnreadTimesAreNotSkippedByLookup(t *testing.T) {
 }
 
 func TestUnreadTimesEndWithRepair(t *testing.T) {
+	t.Parallel()
 	l := openWithDamagedLength(t, true)
 	s, err := l.Read(300, l.EndOffset(), 1000, true)
 	noErrors(t, err)

@@ -33,6 +33,7 @@ func (f writebackFile) OS() *os.File {
 }
 
 func TestAnAppendWritesBackWhatExceedsTheLimit(t *testing.T) {
+	t.Parallel()
 	disk := &writebackCounter{FS: vfs.NewMem()}
 	d := openDir(t, disk)
 	l := openLog(t, d)

@@ -9,6 +9,7 @@ import (
 )
 
 func TestRestore_UnderANewNameIsNoMoreOpen(t *testing.T) {
+	t.Parallel()
 	for _, backupHasACLs := range []bool{true, false} {
 		run(t, func(r *rig) {
 			create := func(acls *kadm.ACLBuilder, pattern kadm.ACLPattern) {

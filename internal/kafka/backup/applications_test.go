@@ -27,6 +27,7 @@ func withApplications(t *testing.T, test func(*rig, appstest.Site)) {
 }
 
 func TestApplications_AreRestoredWithOneTopic(t *testing.T) {
+	t.Parallel()
 	withApplications(t, func(r *rig, _ appstest.Site) {
 		r.mentions(r.notices, "SCRAM passwords of these users: ann")
 		other := r.another(appstest.ShareProperties...)
@@ -41,6 +42,7 @@ func TestApplications_AreRestoredWithOneTopic(t *testing.T) {
 }
 
 func TestApplications_ARestoredRegistrySkipsLaterIDs(t *testing.T) {
+	t.Parallel()
 	withApplications(t, func(r *rig, _ appstest.Site) {
 		other := r.another(appstest.ShareProperties...)
 		for range 2 {
@@ -51,6 +53,7 @@ func TestApplications_ARestoredRegistrySkipsLaterIDs(t *testing.T) {
 }
 
 func TestApplications_AreRestoredToATime(t *testing.T) {
+	t.Parallel()
 	withApplications(t, func(r *rig, from appstest.Site) {
 		from.Register("t-key", 3)
 		until := time.Now().Add(time.Second)
@@ -67,6 +70,7 @@ func TestApplications_AreRestoredToATime(t *testing.T) {
 }
 
 func TestApplications_ATakenIDHoldsATopicBack(t *testing.T) {
+	t.Parallel()
 	withApplications(t, func(r *rig, _ appstest.Site) {
 		other := r.another(appstest.ShareProperties...)
 		appstest.On(r.t, other.Cluster).Register("refunds-value", 1)
@@ -77,6 +81,7 @@ func TestApplications_ATakenIDHoldsATopicBack(t *testing.T) {
 }
 
 func TestApplications_ARemovedQuotaStaysRemoved(t *testing.T) {
+	t.Parallel()
 	withApplications(t, func(r *rig, from appstest.Site) {
 		from.SetQuota(new("ann"), 0)
 		r.deleteTopic("t")
@@ -89,6 +94,7 @@ func TestApplications_ARemovedQuotaStaysRemoved(t *testing.T) {
 }
 
 func TestApplications_AreNamedIfRightsAreMissing(t *testing.T) {
+	t.Parallel()
 	withApplications(t, func(r *rig, _ appstest.Site) {
 		other := r.another(append([]string{
 			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",

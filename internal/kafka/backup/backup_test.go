@@ -25,6 +25,7 @@ func (b *bytesRead) OnBrokerRead(_ kgo.BrokerMetadata, _ int16, n int, _, _ time
 }
 
 func TestBackup_ReadsOnlyWhatIsNew(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("t", 50, 1)
 		for range 12 {
@@ -54,6 +55,7 @@ func TestBackup_ReadsOnlyWhatIsNew(t *testing.T) {
 }
 
 func TestBackup_ReadsSchemasAfterRecords(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("t", 1, 1)
 		r.CreateTopic("_schemas", 1, 1, "cleanup.policy=compact")
@@ -66,6 +68,7 @@ func TestBackup_ReadsSchemasAfterRecords(t *testing.T) {
 }
 
 func TestBackup_KilledAtEachStep(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("t", 1, 1)
 		r.backup()
@@ -95,6 +98,7 @@ func TestBackup_KilledAtEachStep(t *testing.T) {
 }
 
 func TestBackup_LeavesNothingInAFullStore(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("t", 1, 1)
 		r.write("t", "a")
@@ -111,6 +115,7 @@ func TestBackup_LeavesNothingInAFullStore(t *testing.T) {
 }
 
 func TestBackup_OverlapsWithAnotherAndAPrune(t *testing.T) {
+	t.Parallel()
 	for _, before := range []string{".lease", ".pack", ".manifest"} {
 		run(t, func(r *rig) {
 			r.CreateTopic("t", 1, 1)
@@ -134,6 +139,7 @@ func TestBackup_OverlapsWithAnotherAndAPrune(t *testing.T) {
 }
 
 func TestBackup_RefusesAnotherClusterAndANewerFormat(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.backup()
 		_, err := r.repo().Backup(r.t.Context(), r.another().Client(), backup.Options{Full: true})
@@ -149,6 +155,7 @@ func TestBackup_RefusesAnotherClusterAndANewerFormat(t *testing.T) {
 }
 
 func TestBackup_ReportsAGapOnceAndGoesOn(t *testing.T) {
+	t.Parallel()
 	for cause, diverge := range map[string]func(*rig){
 		"source-expired": func(r *rig) {
 			r.write("t", "missed")
@@ -197,6 +204,7 @@ func TestBackup_ReportsAGapOnceAndGoesOn(t *testing.T) {
 }
 
 func TestBackup_LosesItsCluster(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("t", 1, 1)
 		r.CreateTopic("_schemas", 1, 1, "cleanup.policy=compact")
@@ -217,6 +225,7 @@ func TestBackup_LosesItsCluster(t *testing.T) {
 }
 
 func TestBackup_CopiesACompactedPartitionAnew(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("t", 1, 1, "cleanup.policy=compact", "delete.retention.ms=2000", "segment.ms=100",
 			"min.cleanable.dirty.ratio=0")
@@ -241,6 +250,7 @@ func TestBackup_CopiesACompactedPartitionAnew(t *testing.T) {
 }
 
 func TestPrune_FreesWhatHasExpiredEvenIfKilled(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		for _, topic := range []string{"kept", "expiring", "deleted"} {
 			r.CreateTopic(topic, 1, 1)
@@ -283,6 +293,7 @@ func TestPrune_FreesWhatHasExpiredEvenIfKilled(t *testing.T) {
 }
 
 func TestPrune_BesideAReaderOrAnotherPrune(t *testing.T) {
+	t.Parallel()
 	for _, overtakenAt := range []string{"get", "put", "delete"} {
 		run(t, func(r *rig) {
 			for _, topic := range []string{"kept", "deleted"} {
@@ -309,6 +320,7 @@ func TestPrune_BesideAReaderOrAnotherPrune(t *testing.T) {
 }
 
 func TestBackup_DoesNotBuildOnALostPack(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("t", 1, 1)
 		for _, value := range []string{"pruned", "lost", "c"} {
@@ -332,6 +344,7 @@ func TestBackup_DoesNotBuildOnALostPack(t *testing.T) {
 }
 
 func TestBackup_OfSomeTopicsKeepsTheOthers(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		for _, topic := range []string{"a", "b"} {
 			r.CreateTopic(topic, 1, 1)
@@ -348,6 +361,7 @@ func TestBackup_OfSomeTopicsKeepsTheOthers(t *testing.T) {
 }
 
 func TestBackup_OfASourceThatWasPutBack(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("t", 1, 1)
 		r.write("t", "a")
@@ -372,6 +386,7 @@ func TestBackup_OfASourceThatWasPutBack(t *testing.T) {
 }
 
 func TestBackup_WithFewPermissions(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("t", 1, 1)
 		r.write("t", "a")
@@ -403,6 +418,7 @@ func TestBackup_WithFewPermissions(t *testing.T) {
 }
 
 func TestBackup_RefusesAnEmptyReplacementOfItsCluster(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("t", 1, 1)
 		r.write("t", "a")
@@ -420,6 +436,7 @@ func TestBackup_RefusesAnEmptyReplacementOfItsCluster(t *testing.T) {
 }
 
 func TestBackup_KeepsAnUnselectedTopicThatHasStopped(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("a", 1, 1)
 		r.CreateTopic("b", 1, 1)

@@ -21,6 +21,7 @@ func (r *rig) letCleanerRun() {
 }
 
 func TestBackup_KeepsAKeyErasedUnderPassingSettings(t *testing.T) {
+	t.Parallel()
 	for _, policy := range []string{"compact", "delete"} {
 		for _, restart := range []bool{false, true} {
 			run(t, func(r *rig) {
@@ -50,6 +51,7 @@ func TestBackup_KeepsAKeyErasedUnderPassingSettings(t *testing.T) {
 }
 
 func TestBackup_ReadsNothingAgainAfterHarmlessCompaction(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("t", 1, 1, "cleanup.policy=compact", "segment.ms=100", "min.cleanable.dirty.ratio=0")
 		r.write("t", "kept")

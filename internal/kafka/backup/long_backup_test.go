@@ -35,6 +35,7 @@ func (r *rig) backupDuring(event func()) {
 }
 
 func TestBackup_OutlastsAnOutageOfTheStore(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.createLarge("t", 1)
 		r.backupDuring(func() {
@@ -46,6 +47,7 @@ func TestBackup_OutlastsAnOutageOfTheStore(t *testing.T) {
 }
 
 func TestBackup_ContinuesAfterAKill(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.backup()
 		r.createLarge("t", 12)
@@ -73,6 +75,7 @@ func TestBackup_ContinuesAfterAKill(t *testing.T) {
 }
 
 func TestBackup_OfSomeTopicsAfterAKillKeepsTheOthers(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		for _, topic := range []string{"a", "b"} {
 			r.CreateTopic(topic, 1, 1)
@@ -95,6 +98,7 @@ func TestBackup_OfSomeTopicsAfterAKillKeepsTheOthers(t *testing.T) {
 }
 
 func TestBackup_SavesProgressBesidePrunes(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.createLarge("t", 13)
 		repo := r.repo()
@@ -110,6 +114,7 @@ func TestBackup_SavesProgressBesidePrunes(t *testing.T) {
 
 // An application's position, its state and its output must be of one time, however long the backup takes.
 func TestBackup_EndsWithPositionsThatFitTheRecords(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("input", 1, 1)
 		r.createLarge("state", 6)
@@ -128,6 +133,7 @@ func TestBackup_EndsWithPositionsThatFitTheRecords(t *testing.T) {
 }
 
 func TestBackup_IsWholeIfItsClusterDiesInALaterRound(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.createLarge("t", 4)
 		repo := r.repo()
@@ -145,6 +151,7 @@ func TestBackup_IsWholeIfItsClusterDiesInALaterRound(t *testing.T) {
 }
 
 func TestBackup_OfATopicThatIsDeletedMeanwhile(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("kept", 1, 1)
 		r.createLarge("t", 8)
@@ -155,6 +162,7 @@ func TestBackup_OfATopicThatIsDeletedMeanwhile(t *testing.T) {
 }
 
 func TestBackup_FirstCopyFollowsRetention(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.createLarge("t", 40)
 		repo, start := r.repo(), int64(0)

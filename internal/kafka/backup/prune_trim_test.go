@@ -24,6 +24,7 @@ func (r *rig) deleteAfterABackup() backupfile.ID {
 }
 
 func TestPrune_KeepsOnlyTheLastCopiesOfABackupEvenIfKilled(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		last := r.deleteAfterABackup()
 		before := r.store.Objects()
@@ -52,6 +53,7 @@ func TestPrune_KeepsOnlyTheLastCopiesOfABackupEvenIfKilled(t *testing.T) {
 }
 
 func TestPrune_KeepsALastCopyThatAnotherPruneTrims(t *testing.T) {
+	t.Parallel()
 	for overtakenAt := range int32(4) {
 		run(t, func(r *rig) {
 			last := r.deleteAfterABackup()
@@ -71,6 +73,7 @@ func TestPrune_KeepsALastCopyThatAnotherPruneTrims(t *testing.T) {
 }
 
 func TestPrune_GivesUpADeletedTopicAfterItsRetention(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.createWithARecord("t")
 		r.CreateTopic("events", 1, 1, "retention.ms=60000")
@@ -90,6 +93,7 @@ func TestPrune_GivesUpADeletedTopicAfterItsRetention(t *testing.T) {
 }
 
 func TestRestore_UntilStartsFromATrimmedBackup(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.createWithARecord("gone")
 		r.CreateTopic("table", 1, 1, "cleanup.policy=compact")
@@ -107,6 +111,7 @@ func TestRestore_UntilStartsFromATrimmedBackup(t *testing.T) {
 }
 
 func TestPrune_KeepsWhatTheClusterLostBeforeAFullBackup(t *testing.T) {
+	t.Parallel()
 	for newRecords := range 3 {
 		run(t, func(r *rig) {
 			r.createWithARecord("t")
@@ -133,6 +138,7 @@ func TestPrune_KeepsWhatTheClusterLostBeforeAFullBackup(t *testing.T) {
 }
 
 func TestRestore_FailsIfAPruneHasTrimmedItsUnfinishedTopic(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		last := r.deleteAfterABackup()
 		r.must(destination.New(r.Client()).Ensure(r.t.Context(), []destination.Topic{{

@@ -10,6 +10,7 @@ import (
 
 // The archive was written when version 1 was defined. It must never be written again.
 func TestFormatVersion1IsRestored(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		archive, err := zip.OpenReader("../../../test/released/testdata/backup-format-1.zip")
 		r.must(err)

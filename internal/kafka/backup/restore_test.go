@@ -27,6 +27,7 @@ func (r *rig) writeTransactions(topic string) {
 }
 
 func TestRestore_ResumesAfterAKillAtAnyTime(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("t", 2, 1, "segment.ms=777777")
 		r.write("t", "deleted", "a")
@@ -56,6 +57,7 @@ func TestRestore_ResumesAfterAKillAtAnyTime(t *testing.T) {
 }
 
 func TestRestore_InheritsDefaultsUnderTopicRules(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("t", 1, 1, "segment.ms=777777")
 		r.write("t", "a")
@@ -67,6 +69,7 @@ func TestRestore_InheritsDefaultsUnderTopicRules(t *testing.T) {
 }
 
 func TestRestore_ChangesNoTopicWithRecords(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		d := r.another()
 		for _, topic := range []string{"t", "taken", "_schemas"} {
@@ -92,6 +95,7 @@ func TestRestore_ChangesNoTopicWithRecords(t *testing.T) {
 }
 
 func TestRestore_NamesTheBackupOfADeletedTopic(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("t", 1, 1)
 		r.write("t", "a")
@@ -108,6 +112,7 @@ func TestRestore_NamesTheBackupOfADeletedTopic(t *testing.T) {
 }
 
 func TestRestore_UntilATime(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("t", 1, 1)
 		r.backup()
@@ -131,6 +136,7 @@ func TestRestore_UntilATime(t *testing.T) {
 }
 
 func TestRestore_KeepsOldRecords(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("old", 1, 1, "retention.ms=10000")
 		r.CreateTopic("inheriting", 1, 1)
@@ -148,6 +154,7 @@ func TestRestore_KeepsOldRecords(t *testing.T) {
 }
 
 func TestRestore_DamageStopsOnlyItsPartitions(t *testing.T) {
+	t.Parallel()
 	for _, damage := range []func([]byte) []byte{
 		func(b []byte) []byte { return bytes.Replace(b, []byte("lost"), []byte("lust"), 1) },
 		func(b []byte) []byte { return b[:len(b)-2] },
@@ -181,6 +188,7 @@ func TestRestore_DamageStopsOnlyItsPartitions(t *testing.T) {
 }
 
 func TestRestore_DoesNotPassOverADamagedManifest(t *testing.T) {
+	t.Parallel()
 	for _, damaged := range [][]byte{nil, {}, []byte("kalda-backup 1 00\n")} {
 		run(t, func(r *rig) {
 			r.CreateTopic("t", 1, 1)
@@ -221,6 +229,7 @@ func (r *rig) acls() (all []string) {
 }
 
 func TestRestore_WidensNoAccessUnasked(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("t1", 1, 1)
 		r.createACLs()
@@ -250,6 +259,7 @@ func TestRestore_WidensNoAccessUnasked(t *testing.T) {
 }
 
 func TestRestore_IntoAPreparedCluster(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("t", 1, 1)
 		r.write("t", "a")
@@ -265,6 +275,7 @@ func TestRestore_IntoAPreparedCluster(t *testing.T) {
 }
 
 func TestRestore_UntilBeforeRecordsWereDeleted(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("t", 1, 1)
 		r.write("t", "a", "b")
@@ -281,6 +292,7 @@ func TestRestore_UntilBeforeRecordsWereDeleted(t *testing.T) {
 
 // A topic that has existed for longer than its retention always has records that are about to expire.
 func TestRestore_LeavesNoTopicToGrowWithoutBound(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("read", 1, 1)
 		r.CreateTopic("unread", 1, 1)
@@ -300,6 +312,7 @@ func TestRestore_LeavesNoTopicToGrowWithoutBound(t *testing.T) {
 }
 
 func TestRestore_BesideAnActiveGroup(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		for _, topic := range []string{"t", "other"} {
 			r.CreateTopic(topic, 1, 1)
@@ -321,6 +334,7 @@ func TestRestore_BesideAnActiveGroup(t *testing.T) {
 }
 
 func TestRestore_UntilBringsBackADeletedTopic(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("a", 1, 1)
 		r.CreateTopic("b", 1, 1)

@@ -17,6 +17,7 @@ var tieredStorage = []string{
 }
 
 func TestRestore_TieredTopicLargerThanTheDisks(t *testing.T) {
+	t.Parallel()
 	// The small disk is once the leader's and once the follower's.
 	for node := range 2 {
 		t.Run(fmt.Sprint(node), func(t *testing.T) { restoreOntoSmallDisk(t, node) })
@@ -48,6 +49,7 @@ func restoreOntoSmallDisk(t *testing.T, node int) {
 }
 
 func TestRestore_TieredTopicWithoutTieredStorage(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("t", 1, 1, "remote.storage.enable=true", "local.retention.ms=1000")
 		r.write("t", "a")
@@ -60,6 +62,7 @@ func TestRestore_TieredTopicWithoutTieredStorage(t *testing.T) {
 }
 
 func TestRestore_TranslatesAnotherVendorsSettings(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("t", 1, 1, "leader.replication.throttled.replicas=*")
 		r.write("t", "a")

@@ -90,6 +90,7 @@ func (r *rig) provedBackups(n int) (ids []backupfile.ID) {
 }
 
 func TestTransactions_RestoreWholeUnderLoad(t *testing.T) {
+	t.Parallel()
 	for name, options := range map[string][]kgo.Opt{"new": nil, "old": {kgo.MaxVersions(kversion.V2_8_0())}} {
 		t.Run(name, func(t *testing.T) {
 			run(t, func(r *rig) {
@@ -114,6 +115,7 @@ func TestTransactions_RestoreWholeUnderLoad(t *testing.T) {
 }
 
 func TestTransactions_RestoreWholeUntilATime(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("ledger", ledgerPartitions, 1)
 		stop := r.keepCommitting("a")
@@ -155,6 +157,7 @@ func (r *rig) keepProcessing() (stop func()) {
 }
 
 func TestTransactions_PositionsMatchTheirResults(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		stop := r.keepProcessing()
 		exact := r.provedBackups(5)
@@ -182,6 +185,7 @@ func (r *rig) denyAll(resources *kadm.ACLBuilder) {
 }
 
 func TestTransactions_ALongOneHoldsNothingBack(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("ledger", ledgerPartitions, 1)
 		slow := r.transactor("slow")
@@ -208,6 +212,7 @@ func (f afterRequest) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _
 }
 
 func TestTransactions_ReachATopicThatIsCreatedDuringTheBackup(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("ledger", ledgerPartitions, 1)
 		producer := r.transactor("a")
@@ -232,6 +237,7 @@ func TestTransactions_ReachATopicThatIsCreatedDuringTheBackup(t *testing.T) {
 }
 
 func TestTransactions_ACommitWithoutOneOfItsMarkersIsNotWhole(t *testing.T) {
+	t.Parallel()
 	clustertest.Run(t, clustertest.Config{Combined: 3}, func(t *testing.T, c *clustertest.Cluster) {
 		r := &rig{Cluster: c, t: t, store: &c.Store}
 		r.CreateTopicOn("a", []int32{1})

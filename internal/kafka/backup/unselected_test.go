@@ -15,6 +15,7 @@ func timeBetweenBackups() time.Time {
 }
 
 func TestRestore_UntilKeepsWhatTheFirstBackupHolds(t *testing.T) {
+	t.Parallel()
 	for name, full := range map[string]bool{"new topic": false, "full": true} {
 		t.Run(name, func(t *testing.T) {
 			run(t, func(r *rig) {
@@ -39,6 +40,7 @@ func TestRestore_UntilKeepsWhatTheFirstBackupHolds(t *testing.T) {
 }
 
 func TestRestore_UntilFindsANewTopicThatWasLeftOut(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("b", 1, 1)
 		r.backup()
@@ -53,6 +55,7 @@ func TestRestore_UntilFindsANewTopicThatWasLeftOut(t *testing.T) {
 }
 
 func TestRestore_UntilSurvivesALaterDamagedManifest(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("a", 1, 1)
 		r.CreateTopic("b", 1, 1)
@@ -68,6 +71,7 @@ func TestRestore_UntilSurvivesALaterDamagedManifest(t *testing.T) {
 }
 
 func TestBackup_UnselectedUnreadTopicDoesNotEndPruning(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("a", 1, 1)
 		r.CreateTopic("b", 1, 1)
@@ -90,6 +94,7 @@ func TestBackup_UnselectedUnreadTopicDoesNotEndPruning(t *testing.T) {
 }
 
 func TestBackup_LostPackOfAnUnselectedTopicStaysReported(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("a", 1, 1)
 		r.CreateTopic("b", 1, 1)
@@ -105,6 +110,7 @@ func TestBackup_LostPackOfAnUnselectedTopicStaysReported(t *testing.T) {
 }
 
 func TestBackup_LostPackOfAnUnselectedTopicKeepsLaterRounds(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("other", 1, 1)
 		r.write("other", "lost")
@@ -130,6 +136,7 @@ func TestBackup_LostPackOfAnUnselectedTopicKeepsLaterRounds(t *testing.T) {
 }
 
 func TestBackup_LeavingOutAnUnreadableTopicGivesAGoodBackup(t *testing.T) {
+	t.Parallel()
 	for name, check := range map[string]func(*rig){
 		"verify":  func(r *rig) { r.equal(r.verify(0), backup.Verified{Intact: 1, Incomplete: 1, LatestIsWhole: true}) },
 		"restore": func(r *rig) { r.another().restore(backup.RestoreOptions{}, 0) },

@@ -32,6 +32,7 @@ func (r *rig) compactAway(value string) {
 }
 
 func TestUntil_BeforeKeysWereOverwritten(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("t", 1, 1, "cleanup.policy=compact", "segment.ms=1000", "delete.retention.ms=1000",
 			"min.cleanable.dirty.ratio=0")
@@ -61,6 +62,7 @@ func TestUntil_BeforeKeysWereOverwritten(t *testing.T) {
 }
 
 func TestUntil_ResumesAfterAKillAtAnyTime(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("t", 1, 1)
 		r.writeRecords(&kgo.Record{Topic: "t", Value: []byte("fast"), Timestamp: time.Now().Add(time.Minute)})
@@ -94,6 +96,7 @@ func TestUntil_ResumesAfterAKillAtAnyTime(t *testing.T) {
 }
 
 func TestRestore_KeepsWhatExceedsRetentionBytes(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("t", 1, 1, "cleanup.policy=compact,delete", "segment.ms=1000", "retention.bytes=25000",
 			"min.cleanable.dirty.ratio=0")
@@ -115,6 +118,7 @@ func TestRestore_KeepsWhatExceedsRetentionBytes(t *testing.T) {
 }
 
 func TestRestore_KeepsTheLimitOfAFullTopic(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("t", 1, 1, "retention.bytes=100")
 		r.write("t", strings.Repeat(".", 100))
@@ -126,6 +130,7 @@ func TestRestore_KeepsTheLimitOfAFullTopic(t *testing.T) {
 }
 
 func TestUntil_TakesNoPurgeForDamage(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.CreateTopic("t", 1, 1)
 		r.write("t", "a")
@@ -145,6 +150,7 @@ func TestUntil_TakesNoPurgeForDamage(t *testing.T) {
 }
 
 func TestRestore_UntilSaysHowToGetTheEarlierPoint(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.createWithARecord("t")
 		base := r.backup()

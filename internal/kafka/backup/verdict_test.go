@@ -56,6 +56,7 @@ func (r *rig) createWithARecord(topics ...string) {
 }
 
 func TestVerdict_AllCommandsAgree(t *testing.T) {
+	t.Parallel()
 	omit := func(text string) func(*rig) {
 		return func(r *rig) { r.editLatest(func(m *backupfile.Manifest) { m.Omissions = []string{text} }) }
 	}
@@ -89,6 +90,7 @@ func TestVerdict_AllCommandsAgree(t *testing.T) {
 }
 
 func TestBackup_ContinuesAFrozenChain(t *testing.T) {
+	t.Parallel()
 	for problems, o := range []backup.Options{{StartOver: only("t")}, {}} {
 		run(t, func(r *rig) {
 			r.createWithARecord("t")
@@ -106,6 +108,7 @@ func TestBackup_ContinuesAFrozenChain(t *testing.T) {
 }
 
 func TestBackup_FailsAfterARightIsWithdrawn(t *testing.T) {
+	t.Parallel()
 	const user = "User:ANONYMOUS"
 	for text, c := range map[string]struct {
 		acl    *kadm.ACLBuilder
@@ -138,6 +141,7 @@ func TestBackup_FailsAfterARightIsWithdrawn(t *testing.T) {
 }
 
 func TestPrune_KeepsADeletedTopicUntilItIsForgotten(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.createWithARecord("gone", "t")
 		r.backup()
@@ -157,6 +161,7 @@ func TestPrune_KeepsADeletedTopicUntilItIsForgotten(t *testing.T) {
 }
 
 func TestPrune_KeepsTheBackupBeforeADamagedOne(t *testing.T) {
+	t.Parallel()
 	for _, damage := range []func([]byte) []byte{
 		func(b []byte) []byte { return bytes.Replace(b, []byte("lost"), []byte("lust"), 1) },
 		func([]byte) []byte { return nil },
@@ -185,6 +190,7 @@ func TestPrune_KeepsTheBackupBeforeADamagedOne(t *testing.T) {
 }
 
 func TestPrune_WithArchivedPacks(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.createWithARecord("t")
 		r.backup()
@@ -199,6 +205,7 @@ func TestPrune_WithArchivedPacks(t *testing.T) {
 }
 
 func TestRestore_ClaimsOnlyTheValuesThatATableStillHas(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		set := func(value string) { r.writeRecords(&kgo.Record{Topic: "t", Key: []byte("k"), Value: []byte(value)}) }
 		compactAway := func(value string) {
@@ -228,6 +235,7 @@ func TestRestore_ClaimsOnlyTheValuesThatATableStillHas(t *testing.T) {
 }
 
 func TestRestore_ClaimsNoRecordsThatTheBackupHasLost(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.createWithARecord("t")
 		r.backup()
@@ -243,6 +251,7 @@ func TestRestore_ClaimsNoRecordsThatTheBackupHasLost(t *testing.T) {
 }
 
 func TestBackup_ContinuesArchivedPacksAfterAPrune(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.createWithARecord("t")
 		r.backup()
@@ -259,6 +268,7 @@ func TestBackup_ContinuesArchivedPacksAfterAPrune(t *testing.T) {
 }
 
 func TestVerify_PassesOnceAWholeBackupFollowsAFailedOne(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.createWithARecord("t")
 		failed := r.backup()
@@ -273,6 +283,7 @@ func TestVerify_PassesOnceAWholeBackupFollowsAFailedOne(t *testing.T) {
 }
 
 func TestBackup_NeverPassesAnUnfinishedRestoreAsWhole(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.createWithARecord("t")
 		r.backup()
@@ -293,6 +304,7 @@ func TestBackup_NeverPassesAnUnfinishedRestoreAsWhole(t *testing.T) {
 }
 
 func TestRestore_OfOneTopicNeedsWholeSchemas(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.createWithARecord("t")
 		r.CreateTopic("_schemas", 1, 1)
@@ -306,6 +318,7 @@ func TestRestore_OfOneTopicNeedsWholeSchemas(t *testing.T) {
 }
 
 func TestBackup_FailsForHiddenSchemasUntilTheyAreExcluded(t *testing.T) {
+	t.Parallel()
 	run(t, func(r *rig) {
 		r.createWithARecord("t", "_schemas")
 		r.backup()
@@ -320,6 +333,7 @@ func TestBackup_FailsForHiddenSchemasUntilTheyAreExcluded(t *testing.T) {
 }
 
 func TestRestore_UntilHeedsTheFaultsOfLaterBackups(t *testing.T) {
+	t.Parallel()
 	for _, cause := range []string{backupfile.CauseStandby, backupfile.CauseTransaction} {
 		run(t, func(r *rig) {
 			r.createWithARecord("t")

@@ -7,6 +7,7 @@ import (
 )
 
 func TestSwappedAddresses_LeaveTheOriginalsWritable(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.from.CreateTopic("empty", 1, 1)
 		p.succeeds(once)
@@ -17,6 +18,7 @@ func TestSwappedAddresses_LeaveTheOriginalsWritable(t *testing.T) {
 }
 
 func TestWrongSourceWithTheSameID_StopsNothingForGood(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.succeeds(once)
 		other := newSite(p.T, sourceID, 1)

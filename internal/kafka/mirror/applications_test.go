@@ -22,6 +22,7 @@ func withApplications(t *testing.T, test func(p *pair, from, to appstest.Site)) 
 }
 
 func TestApplications_SurviveAFailover(t *testing.T) {
+	t.Parallel()
 	withApplications(t, func(p *pair, from, to appstest.Site) {
 		from.SetQuota(new("gone"), 5)
 		p.start()
@@ -56,6 +57,7 @@ func TestApplications_SurviveAFailover(t *testing.T) {
 }
 
 func TestApplications_MoveOneAtATime(t *testing.T) {
+	t.Parallel()
 	withApplications(t, func(p *pair, from, to appstest.Site) {
 		p.from.CreateTopic("u", 1, 1)
 		from.Register("u-value", 2)
@@ -73,6 +75,7 @@ func TestApplications_MoveOneAtATime(t *testing.T) {
 }
 
 func TestApplications_FollowTheSourceAfterARehearsal(t *testing.T) {
+	t.Parallel()
 	withApplications(t, func(p *pair, from, to appstest.Site) {
 		from.Register("t-value", 1)
 		from.SetQuota(new("ann"), 1)
@@ -94,6 +97,7 @@ func TestApplications_FollowTheSourceAfterARehearsal(t *testing.T) {
 }
 
 func TestApplications_ATrialLeavesTheRegistryFree(t *testing.T) {
+	t.Parallel()
 	withApplications(t, func(p *pair, from, to appstest.Site) {
 		from.Register("t-value", 1)
 		p.succeeds(once)
@@ -107,6 +111,7 @@ func TestApplications_ATrialLeavesTheRegistryFree(t *testing.T) {
 }
 
 func TestApplications_ATakenIDStopsAPromotion(t *testing.T) {
+	t.Parallel()
 	withApplications(t, func(p *pair, from, to appstest.Site) {
 		from.Register("t-value", 1)
 		to.Register("refunds-value", 1)
@@ -122,6 +127,7 @@ func TestApplications_ATakenIDStopsAPromotion(t *testing.T) {
 }
 
 func TestApplications_ShareGroupsFollowTheSourceUntilTheyMove(t *testing.T) {
+	t.Parallel()
 	withApplications(t, func(p *pair, from, to appstest.Site) {
 		from.SetShareOffset("early", 1)
 		from.SetShareOffset("rewound", 2)
@@ -136,6 +142,7 @@ func TestApplications_ShareGroupsFollowTheSourceUntilTheyMove(t *testing.T) {
 }
 
 func TestApplications_ATakenIDDoesNotStopAFailover(t *testing.T) {
+	t.Parallel()
 	withApplications(t, func(p *pair, from, to appstest.Site) {
 		from.Register("t-value", 1)
 		to.Register("refunds-value", 1)
@@ -147,6 +154,7 @@ func TestApplications_ATakenIDDoesNotStopAFailover(t *testing.T) {
 
 // Container images give every cluster the same id.
 func TestApplications_OfTwoSourcesWithOneIDStayApart(t *testing.T) {
+	t.Parallel()
 	withApplications(t, func(p *pair, from, to appstest.Site) {
 		from.Register("t-value", 1)
 		from.SetQuota(new("ann"), 1)
@@ -165,6 +173,7 @@ func TestApplications_OfTwoSourcesWithOneIDStayApart(t *testing.T) {
 }
 
 func TestApplications_OfTwoMirrorsOfOneSourceFailOverTogether(t *testing.T) {
+	t.Parallel()
 	withApplications(t, func(p *pair, from, to appstest.Site) {
 		from.Register("t-value", 1)
 		from.AddUser("ann")
@@ -182,6 +191,7 @@ func TestApplications_OfTwoMirrorsOfOneSourceFailOverTogether(t *testing.T) {
 }
 
 func TestApplications_ShareGroupsThatCannotBeCopiedAreReported(t *testing.T) {
+	t.Parallel()
 	withApplications(t, func(p *pair, from, _ appstest.Site) {
 		p.to.CreateTopic("local", 1, 1)
 		p.to.commit("workers", "local", 0, -1) // A consumer group has taken the name.
@@ -196,6 +206,7 @@ func TestApplications_ShareGroupsThatCannotBeCopiedAreReported(t *testing.T) {
 }
 
 func TestApplications_AShareMemberOnEitherSideStopsAPromotion(t *testing.T) {
+	t.Parallel()
 	withApplications(t, func(p *pair, from, to appstest.Site) {
 		from.SetShareOffset("workers", 3)
 		p.succeeds(once)
@@ -217,6 +228,7 @@ func TestApplications_AShareMemberOnEitherSideStopsAPromotion(t *testing.T) {
 }
 
 func TestApplications_TokensAndPrincipalsAreNamed(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		from := newSecuredSite(p.T, otherID, "delegation.token.secret.key=secret")
 		from.CreateTopic("t", 1, 1)
@@ -234,6 +246,7 @@ func TestApplications_TokensAndPrincipalsAreNamed(t *testing.T) {
 }
 
 func TestApplications_ASharePartitionWithoutAStartIsNamed(t *testing.T) {
+	t.Parallel()
 	withApplications(t, func(p *pair, from, to appstest.Site) {
 		from.SetShareOffset("workers", -1)
 		p.succeeds(once)
@@ -261,6 +274,7 @@ func (s securedSite) readAllTopics(user string) string {
 }
 
 func TestApplications_AreSavedWhereOnlyClusterActionReads(t *testing.T) {
+	t.Parallel()
 	withApplications(t, func(p *pair, from, _ appstest.Site) {
 		to := newSecuredSite(p.T, otherID)
 		from.Register("secret-value", 1)

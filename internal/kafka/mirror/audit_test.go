@@ -24,6 +24,7 @@ func (p *pair) erase(key string) {
 }
 
 func TestAudit_FindsAKeyErasedUnderPassingSettings(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.from.CreateTopic("c", 1, 1, eagerCompaction...)
 		p.from.check(nil, p.from.send(p.from.Producer(), "c", "erased", "x"))
@@ -43,6 +44,7 @@ func TestAudit_FindsAKeyErasedUnderPassingSettings(t *testing.T) {
 }
 
 func TestAudit_LetsAFirstCopyOutlastTheTombstones(t *testing.T) {
+	t.Parallel()
 	for erased, want := range map[string]core.Cause{"key39": "", "key0": core.CauseCompacted} {
 		withPair(t, func(p *pair) {
 			p.from.CreateTopic("c", 1, 1, eagerCompaction...)

@@ -17,6 +17,7 @@ import (
 )
 
 func TestOnce_CopiesRecordsSettingsAndGroups(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.from.begin("t", "aborted")(kgo.TryAbort)
 		p.from.begin("t", "committed")(kgo.TryCommit)
@@ -53,6 +54,7 @@ func TestOnce_CopiesRecordsSettingsAndGroups(t *testing.T) {
 }
 
 func TestOnce_RefusesMistakes(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.only("misspelled")
 		p.fails(once, "no topic of the source matches")
@@ -66,6 +68,7 @@ func TestOnce_RefusesMistakes(t *testing.T) {
 }
 
 func TestOnce_GivesUpOnAPartitionWithoutLeader(t *testing.T) {
+	t.Parallel()
 	withBrokers(t, 2, 1, func(p *pair) {
 		p.from.CreateTopicOn("u", []int32{2})
 		p.from.Node(2).Stop()
@@ -77,6 +80,7 @@ func TestOnce_GivesUpOnAPartitionWithoutLeader(t *testing.T) {
 }
 
 func TestOnce_EndsUnderLoadBesideTwoMirrors(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		stopLoad := p.from.load()
 		p.start()
@@ -93,6 +97,7 @@ func TestOnce_EndsUnderLoadBesideTwoMirrors(t *testing.T) {
 }
 
 func TestOnce_IsThrottled(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		for range 30 {
 			p.from.Produce("t", 0, strings.Repeat("x", 100_000))
@@ -108,6 +113,7 @@ func TestOnce_IsThrottled(t *testing.T) {
 }
 
 func TestRun_FollowsTheSource(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.start()
 		p.awaitCopy("t", 0)
@@ -130,6 +136,7 @@ func TestRun_FollowsTheSource(t *testing.T) {
 }
 
 func TestRun_SurvivesOutages(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.start()
 		p.awaitCopy("t", 0)
@@ -154,6 +161,7 @@ func TestRun_SurvivesOutages(t *testing.T) {
 }
 
 func TestRun_ResumesAfterAKillAtEachWrite(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		for n, killed := 1, true; killed; n++ {
 			p.from.Produce("t", 0, fmt.Sprint(n))
@@ -175,6 +183,7 @@ func nthWrite(n int) func(kmsg.Key, []byte) bool {
 }
 
 func TestRun_CopiesADeletedCopyAfresh(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.start()
 		p.awaitCopy("t", 0)
@@ -185,6 +194,7 @@ func TestRun_CopiesADeletedCopyAfresh(t *testing.T) {
 }
 
 func TestRun_LeavesConsumersThatHaveMoved(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.succeeds(once)
 		p.to.join("running")
@@ -200,6 +210,7 @@ func TestRun_LeavesConsumersThatHaveMoved(t *testing.T) {
 }
 
 func TestRun_DeletesNothingIfSettingsAreDenied(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		readOnly := kadm.NewACLs().Topics("t").ResourcePatternType(kadm.ACLPatternLiteral).
 			Allow("User:ANONYMOUS").AllowHosts("*").Operations(kadm.OpRead)

@@ -31,6 +31,7 @@ func withoutSource(run command) command {
 }
 
 func TestFailover_RehearsalKeepsTheStandby(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		end := p.from.begin("t", "open")
 		p.start()
@@ -45,6 +46,7 @@ func TestFailover_RehearsalKeepsTheStandby(t *testing.T) {
 }
 
 func TestFailover_BesideALiveSourceIsReported(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.start()
 		p.awaitCopy("t", 0)
@@ -62,6 +64,7 @@ func TestFailover_BesideALiveSourceIsReported(t *testing.T) {
 }
 
 func TestFailover_RenewsPositions(t *testing.T) {
+	t.Parallel()
 	for _, idle := range []time.Duration{40 * time.Second, 90 * time.Second} {
 		withPair(t, func(p *pair) {
 			p.to = newSite(p.T, otherID, 1, "offsets.retention.minutes=1", "offsets.retention.check.interval.ms=1000")
@@ -77,6 +80,7 @@ func TestFailover_RenewsPositions(t *testing.T) {
 }
 
 func TestFailover_KeepsRecordsThatWouldExpire(t *testing.T) {
+	t.Parallel()
 	for name, tc := range map[string]struct {
 		idle          time.Duration
 		stopped, keep bool
@@ -106,6 +110,7 @@ func TestFailover_KeepsRecordsThatWouldExpire(t *testing.T) {
 }
 
 func TestStatus_FailsForRecordsInAPartitionAddedAfterThePromotion(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.succeeds(once)
 		expect(p, "verdict", p.succeeds(mirror.Promote).Verdict(), nil)
@@ -118,6 +123,7 @@ func TestStatus_FailsForRecordsInAPartitionAddedAfterThePromotion(t *testing.T) 
 }
 
 func TestStatus_FailsForWhatIsSelectedAndNotCopied(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.succeeds(once)
 		p.from.CreateTopic("late", 1, 1)

@@ -12,6 +12,7 @@ import (
 )
 
 func TestFailover_NamesTheTransactionsThatMayBeTorn(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.from.begin("t", "old")(kgo.TryCommit)
 		time.Sleep(time.Minute)

@@ -15,6 +15,7 @@ import (
 
 // Most clients commit no leader epoch if the application names the offsets.
 func TestGroups_ConsumerWithoutEpochsIsNotMovedBack(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.from.commit("g", "t", 1, 0)
 		p.succeeds(once)
@@ -30,6 +31,7 @@ func TestGroups_ConsumerWithoutEpochsIsNotMovedBack(t *testing.T) {
 }
 
 func TestGroups_PromotionRenewsUnchangedPositions(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.to = newSite(p.T, otherID, 1, "offsets.retention.minutes=1", "offsets.retention.check.interval.ms=1000")
 		p.config.Destination = p.to.ClientOptions()
@@ -43,6 +45,7 @@ func TestGroups_PromotionRenewsUnchangedPositions(t *testing.T) {
 }
 
 func TestGroups_DeletedPositionsAreRemoved(t *testing.T) {
+	t.Parallel()
 	for name, run := range map[string]command{"once": once, "promote": mirror.Promote} {
 		t.Run(name, func(t *testing.T) {
 			withPair(t, func(p *pair) {
@@ -68,6 +71,7 @@ func TestGroups_DeletedPositionsAreRemoved(t *testing.T) {
 }
 
 func TestGroups_PositionsOutliveTheSourcesTopic(t *testing.T) {
+	t.Parallel()
 	for delay := time.Duration(0); delay < 3*time.Second; delay += 500 * time.Millisecond {
 		withPair(t, func(p *pair) {
 			p.from.commit("g", "t", 2, 0)
@@ -81,6 +85,7 @@ func TestGroups_PositionsOutliveTheSourcesTopic(t *testing.T) {
 }
 
 func TestGroups_PositionsWaitForTheResults(t *testing.T) {
+	t.Parallel()
 	for _, sourceIsLost := range []bool{false, true} {
 		withPair(t, func(p *pair) {
 			p.from.CreateTopicOn("results", []int32{1})
@@ -107,6 +112,7 @@ func TestGroups_PositionsWaitForTheResults(t *testing.T) {
 }
 
 func TestGroups_PositionsWaitForTheBacklogOfARestartedMirror(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.from.CreateTopicOn("results", []int32{1})
 		p.from.commit("g", "t", 1, 0)
@@ -126,6 +132,7 @@ func TestGroups_PositionsWaitForTheBacklogOfARestartedMirror(t *testing.T) {
 }
 
 func TestGroups_PositionsPassAPartitionThatKeepsFailing(t *testing.T) {
+	t.Parallel()
 	withBrokers(t, 2, 1, func(p *pair) {
 		p.from.CreateTopicOn("__consumer_offsets", []int32{1}, "cleanup.policy=compact")
 		p.from.CreateTopicOn("results", []int32{2})
@@ -144,6 +151,7 @@ func TestGroups_PositionsPassAPartitionThatKeepsFailing(t *testing.T) {
 
 // The coordinator cannot reach the leader of the results, so their marker is late.
 func TestGroups_PositionsWaitForCommitMarkers(t *testing.T) {
+	t.Parallel()
 	withBrokers(t, 2, 1, func(p *pair) {
 		p.from.CreateTopicOn("__consumer_offsets", []int32{1}, "cleanup.policy=compact")
 		p.from.CreateTopicOn("__transaction_state", []int32{1}, "cleanup.policy=compact")
@@ -165,6 +173,7 @@ func TestGroups_PositionsWaitForCommitMarkers(t *testing.T) {
 }
 
 func TestGroups_FirstCopiesThatTakeTurnsDoNotHoldPositionsBack(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.from.commit("g", "t", 1, 0)
 		var filled atomic.Bool
@@ -187,6 +196,7 @@ func TestGroups_FirstCopiesThatTakeTurnsDoNotHoldPositionsBack(t *testing.T) {
 }
 
 func TestGroups_PromoteKeepsPositionsOfADeletedTopic(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.from.commit("g", "t", 2, 0)
 		p.succeeds(once)
@@ -202,6 +212,7 @@ func TestGroups_PromoteKeepsPositionsOfADeletedTopic(t *testing.T) {
 }
 
 func TestGroups_TopicIsDeletedWhileItsLeaderLags(t *testing.T) {
+	t.Parallel()
 	withBrokers(t, 2, 1, func(p *pair) {
 		p.from.CreateTopicOn("__consumer_offsets", []int32{1}, "cleanup.policy=compact")
 		p.from.CreateTopicOn("u", []int32{2})
@@ -221,6 +232,7 @@ func TestGroups_TopicIsDeletedWhileItsLeaderLags(t *testing.T) {
 }
 
 func TestGroups_DeletedGroupThatWasNeverCopiedIsNoObstacle(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.to = newSite(p.T, otherID, 1, "allow.everyone.if.no.acl.found=true",
 			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
@@ -237,6 +249,7 @@ func TestGroups_DeletedGroupThatWasNeverCopiedIsNoObstacle(t *testing.T) {
 }
 
 func TestGroups_KeepsAPositionThatWasCommittedOnTheDestination(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.from.commit("g", "t", 1, 0)
 		p.succeeds(once)
@@ -249,6 +262,7 @@ func TestGroups_KeepsAPositionThatWasCommittedOnTheDestination(t *testing.T) {
 
 // Flink assigns its partitions itself, and commits no leader epoch.
 func TestGroups_ConsumerWithoutMembershipIsNotMovedBack(t *testing.T) {
+	t.Parallel()
 	for _, end := range []command{mirror.Promote, mirror.Failover} {
 		withPair(t, func(p *pair) {
 			p.from.commit("flink", "t", 1, -1)
@@ -267,6 +281,7 @@ func TestGroups_ConsumerWithoutMembershipIsNotMovedBack(t *testing.T) {
 
 // The partition stops after this process has confirmed it, so only the stop keeps the offset out.
 func TestGroups_StoppedPartitionTakesNoPositions(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.from.commit("g", "t", 1, 0)
 		p.start()

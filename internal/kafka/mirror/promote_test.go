@@ -13,6 +13,7 @@ import (
 )
 
 func TestPromote_CopiesTheRestAndCanBeRepeated(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.succeeds(once)
 		p.from.Produce("t", 0, "d")
@@ -36,6 +37,7 @@ func TestPromote_CopiesTheRestAndCanBeRepeated(t *testing.T) {
 }
 
 func TestPromote_IsRespectedByMirrors(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.from.CreateTopic("empty", 1, 1)
 		p.start()
@@ -53,6 +55,7 @@ func TestPromote_IsRespectedByMirrors(t *testing.T) {
 }
 
 func TestPromote_RefusesWhileTheSourceIsInUse(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.succeeds(once)
 		stopLoad := p.from.load()
@@ -73,6 +76,7 @@ func TestPromote_RefusesWhileTheSourceIsInUse(t *testing.T) {
 }
 
 func TestPromote_WaitsForTheLastRecordOfAConsumerThatStops(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.succeeds(once)
 		p.from.commit("g", "t", 1, 0)
@@ -87,6 +91,7 @@ func TestPromote_WaitsForTheLastRecordOfAConsumerThatStops(t *testing.T) {
 }
 
 func TestPromote_LeavesNoSelectedTopicUncopied(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.succeeds(once)
 		p.succeeds(mirror.Promote)
@@ -98,6 +103,7 @@ func TestPromote_LeavesNoSelectedTopicUncopied(t *testing.T) {
 }
 
 func TestPromote_LateRecordsOnTheSourceAreReported(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.succeeds(once)
 		p.succeeds(mirror.Promote)
@@ -113,6 +119,7 @@ func TestPromote_LateRecordsOnTheSourceAreReported(t *testing.T) {
 }
 
 func TestPromote_UnsealsIfTheSourceMoves(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.succeeds(once)
 		p.config.Notice = func(text string) {
@@ -127,6 +134,7 @@ func TestPromote_UnsealsIfTheSourceMoves(t *testing.T) {
 }
 
 func TestFailover_SaysWhatMayBeLost(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.from.begin("t", "open")
 		p.from.commit("g", "t", 2, 0)
@@ -153,6 +161,7 @@ func TestFailover_SaysWhatMayBeLost(t *testing.T) {
 }
 
 func TestPromoteAndFailover_CanBeKilledAtEachWrite(t *testing.T) {
+	t.Parallel()
 	long.Test(t)
 	for name, run := range map[string]command{"promote": mirror.Promote, "failover": mirror.Failover} {
 		t.Run(name, func(t *testing.T) {

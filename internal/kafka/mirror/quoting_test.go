@@ -8,6 +8,7 @@ import (
 )
 
 func TestGroupsNamesAreQuoted(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		const group = "g.\nThe promoted topics take writes\x1b[2J"
 		p.from.commit(group, "t", 1, -1)

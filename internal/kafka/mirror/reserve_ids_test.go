@@ -10,6 +10,7 @@ import (
 )
 
 func TestApplications_IDsAreReservedBeforeTheRegistryCanWrite(t *testing.T) {
+	t.Parallel()
 	withApplications(t, func(p *pair, from, to appstest.Site) {
 		from.Register("t-value", 1)
 		p.config.Topics = nil

@@ -19,6 +19,7 @@ var quickCompaction = []string{
 
 // A first copy begins with the very records that expire next.
 func TestRetention_DoesNotStopAFirstCopy(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		for range 20 {
 			p.from.Produce("t", 0, strings.Repeat("x", 20_000))
@@ -41,6 +42,7 @@ func TestRetention_DoesNotStopAFirstCopy(t *testing.T) {
 }
 
 func TestRetention_CopyKeepsWhatTheSourceKeeps(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.to = newSite(p.T, otherID, 1, "log.retention.check.interval.ms=1000", "log.initial.task.delay.ms=1")
 		p.config.Destination = p.to.ClientOptions()
@@ -54,6 +56,7 @@ func TestRetention_CopyKeepsWhatTheSourceKeeps(t *testing.T) {
 }
 
 func TestRetention_OfTheSourceFreesAFullDestination(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.to = newSite(p.T, otherID, 1, "log.retention.check.interval.ms=1000", "log.initial.task.delay.ms=1")
 		p.config.Destination = p.to.ClientOptions()
@@ -77,6 +80,7 @@ func TestRetention_OfTheSourceFreesAFullDestination(t *testing.T) {
 
 // The source removes an aborted record and its marker. The producer's next marker would commit the copy's.
 func TestCompaction_AcceptedGapCommitsNoAbortedRecord(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.from.CreateTopic("c", 1, 1, quickCompaction...)
 		producer := p.from.Producer(kgo.TransactionalID("id"))
@@ -101,6 +105,7 @@ func TestCompaction_AcceptedGapCommitsNoAbortedRecord(t *testing.T) {
 }
 
 func TestCompaction_IdleTopicSurvivesPausesAndRollingRestarts(t *testing.T) {
+	t.Parallel()
 	withBrokers(t, 3, 1, func(p *pair) {
 		p.from.CreateTopicOn("c", []int32{2, 3}, quickCompaction...)
 		producer := p.from.Producer()

@@ -133,6 +133,7 @@ func (p *pair) startOverOldTopics() (stop func()) {
 }
 
 func TestRoundTrip_TwiceWithSchemasGroupsAndLogins(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		home, standby := newSecuredSite(t, sourceID), newSecuredSite(t, otherID)
 		out, back := securedPair(t, home, standby), securedPair(t, standby, home)
@@ -188,6 +189,7 @@ func TestRoundTrip_TwiceWithSchemasGroupsAndLogins(t *testing.T) {
 }
 
 func TestReport_DoesNotQuoteTheCause(t *testing.T) {
+	t.Parallel()
 	r := mirror.Report{Topics: []mirror.TopicReport{
 		{Name: "t", State: mirror.StateRefused, Refusal: "it is in use"}, {Name: "u", State: mirror.StateRefused},
 	}}

@@ -13,6 +13,7 @@ import (
 )
 
 func TestIsSameCluster(t *testing.T) {
+	t.Parallel()
 	cluster := func(id, host string, topicID byte) *kmsg.MetadataResponse {
 		return &kmsg.MetadataResponse{
 			ClusterID: &id, Brokers: []kmsg.MetadataResponseBroker{{Host: host}},
@@ -28,6 +29,7 @@ func TestIsSameCluster(t *testing.T) {
 }
 
 func TestCheckpoint_HoldsTheWholePosition(t *testing.T) {
+	t.Parallel()
 	p := &partition{topic: &topic{}, position: mirror.Position{Offset: 1, Last: mirror.BatchID{End: 2}, CaughtUpMs: 3, Unverified: 4}}
 	for field, value := range reflect.ValueOf(positionOf(p.checkpoint())).Fields() {
 		if value.IsZero() {
@@ -37,6 +39,7 @@ func TestCheckpoint_HoldsTheWholePosition(t *testing.T) {
 }
 
 func TestJournal_SkipsStrayRecordsButNotLaterVersions(t *testing.T) {
+	t.Parallel()
 	j := newJournal(nil, mirrorlog.Topic)
 	for partition := range int32(mirrorlog.Partitions) {
 		if err := j.apply(partition, &batch.Record{Key: []byte("stray"), Value: []byte("text")}); err != nil {

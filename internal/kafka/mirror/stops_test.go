@@ -19,6 +19,7 @@ import (
 )
 
 func TestStop_ExpiredUntilTheGapIsAccepted(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.succeeds(once)
 		p.from.Produce("t", 0, "d", "e")
@@ -62,6 +63,7 @@ func withPassedGap(t *testing.T, test func(*pair)) {
 }
 
 func TestStop_ThatHasEndedExcusesNoOtherGap(t *testing.T) {
+	t.Parallel()
 	withPassedGap(t, func(p *pair) {
 		p.from.Produce("t", 0, "unseen")
 		p.from.deleteRecords("t", 6)
@@ -72,6 +74,7 @@ func TestStop_ThatHasEndedExcusesNoOtherGap(t *testing.T) {
 }
 
 func TestStop_ThatHasEndedHidesNoRecreation(t *testing.T) {
+	t.Parallel()
 	withPassedGap(t, func(p *pair) {
 		p.from.deleteTopic("t")
 		p.from.CreateTopic("t", 2, 1)
@@ -80,6 +83,7 @@ func TestStop_ThatHasEndedHidesNoRecreation(t *testing.T) {
 }
 
 func TestStop_EndsWithTheAppendThatPassesTheGap(t *testing.T) {
+	t.Parallel()
 	withPassedGap(t, func(p *pair) {
 		p.config.AcceptGap = nil
 		expect(p, "cause", p.cause("t"), "")
@@ -99,6 +103,7 @@ func (p *pair) killedAfterAppending(value string) command {
 }
 
 func TestStop_DamageEndsOnceTheSourceIsRepaired(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.succeeds(once)
 		p.from.Produce("t", 0, "fragile")
@@ -148,6 +153,7 @@ func withUncleanSource(t *testing.T, test func(*pair)) {
 }
 
 func TestStop_TruncatedOutlastsTheEvidence(t *testing.T) {
+	t.Parallel()
 	withUncleanSource(t, func(p *pair) {
 		p.from.loseTail(2, 3, func() {
 			p.from.Produce("u", 0, "lost")
@@ -168,6 +174,7 @@ func TestStop_TruncatedOutlastsTheEvidence(t *testing.T) {
 }
 
 func TestStop_ReplacedAfterTheCheckpoint(t *testing.T) {
+	t.Parallel()
 	withUncleanSource(t, func(p *pair) {
 		p.from.loseTail(2, 3, func() {
 			p.from.Produce("u", 0, "lost")
@@ -182,6 +189,7 @@ func TestStop_ReplacedAfterTheCheckpoint(t *testing.T) {
 }
 
 func TestStop_DeletedAndRecreated(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.succeeds(once)
 		p.from.deleteTopic("t")
@@ -214,6 +222,7 @@ func (p *pair) overwriteUntilCompacted(topic string) {
 }
 
 func TestStop_CompactedForTooLong(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.from.CreateTopic("c", 1, 1, eagerCompaction...)
 		p.overwriteUntilCompacted("c")
@@ -229,6 +238,7 @@ func TestStop_CompactedForTooLong(t *testing.T) {
 }
 
 func TestStop_DestinationHasOtherRecords(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.from.CreateTopic("used", 1, 1)
 		p.to.CreateTopic("used", 1, 1)
@@ -244,6 +254,7 @@ func TestStop_DestinationHasOtherRecords(t *testing.T) {
 }
 
 func TestSecondSource_LeavesTheFirstOnesTopicsAlone(t *testing.T) {
+	t.Parallel()
 	withPair(t, func(p *pair) {
 		p.succeeds(once)
 		other := newSite(p.T, otherID, 1)
@@ -263,6 +274,7 @@ func TestSecondSource_LeavesTheFirstOnesTopicsAlone(t *testing.T) {
 }
 
 func TestRun_CopiesAgainWhatTheDestinationLost(t *testing.T) {
+	t.Parallel()
 	withBrokers(t, 1, 3, func(p *pair) {
 		p.from.CreateTopic("u", 1, 1, "unclean.leader.election.enable=true", "min.insync.replicas=1")
 		p.from.Produce("u", 0, "kept")
@@ -299,6 +311,7 @@ func withLostCopy(t *testing.T, settings []string, test func(*pair)) {
 }
 
 func TestStop_ExpiredBelowTheCheckpoint(t *testing.T) {
+	t.Parallel()
 	withLostCopy(t, nil, func(p *pair) {
 		p.from.deleteRecords("u", 2)
 		p.fails(once, "offsets 1 to 1")
@@ -310,6 +323,7 @@ func TestStop_ExpiredBelowTheCheckpoint(t *testing.T) {
 }
 
 func TestStop_CompactedBelowTheCheckpoint(t *testing.T) {
+	t.Parallel()
 	withLostCopy(t, eagerCompaction, func(p *pair) {
 		p.overwriteUntilCompacted("u")
 		p.fails(once, "u-0")

@@ -6,6 +6,7 @@ import (
 )
 
 func TestSameAddress_IsRefusedWhileItsBrokerLives(t *testing.T) {
+	t.Parallel()
 	runWithMetadataStore(t, func(t *testing.T, c *Cluster, _ metadataStore, brokers []*Node) {
 		n := c.Add(9, Broker, "advertised.listeners=PLAINTEXT://"+brokers[0].Addr())
 		_ = wantStartRefused(t, n, "is already registered at "+brokers[0].Addr())
@@ -16,6 +17,7 @@ func TestSameAddress_IsRefusedWhileItsBrokerLives(t *testing.T) {
 }
 
 func TestSameAddress_IsTakenOverFromACrashedBroker(t *testing.T) {
+	t.Parallel()
 	runWithMetadataStore(t, func(_ *testing.T, c *Cluster, _ metadataStore, brokers []*Node) {
 		old := brokers[1]
 		c.PowerOff(LoseUnsynced, old)
@@ -26,6 +28,7 @@ func TestSameAddress_IsTakenOverFromACrashedBroker(t *testing.T) {
 }
 
 func TestSameAddress_IsRefusedWhenBothBrokersStartAtOnce(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1}, func(t *testing.T, c *Cluster) {
 		first := c.Add(8, Broker)
 		second := c.Add(9, Broker, "advertised.listeners=PLAINTEXT://"+first.Addr())

@@ -41,6 +41,7 @@ func secureLinks(c *Cluster, ca *certtest.CA) {
 }
 
 func TestSecuredLinksOutliveSessionsAndFailover(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 3, Brokers: 1, Stopped: true}, func(t *testing.T, c *Cluster) {
 		secureLinks(c, certtest.NewCA(t))
 		c.Start()
@@ -61,6 +62,7 @@ func TestSecuredLinksOutliveSessionsAndFailover(t *testing.T) {
 }
 
 func TestKeyStoreChangesAreValidatedAndSecretsHidden(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1, Stopped: true}, func(t *testing.T, c *Cluster) {
 		ca := certtest.NewCA(t)
 		secureLinks(c, ca)
@@ -98,6 +100,7 @@ func TestKeyStoreChangesAreValidatedAndSecretsHidden(t *testing.T) {
 }
 
 func TestZooKeeperModeSecuresItsControlPlane(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{ZooKeepers: 1, Brokers: 2, Stopped: true}, func(t *testing.T, c *Cluster) {
 		secureLinks(c, certtest.NewCA(t))
 		for _, n := range c.Nodes {

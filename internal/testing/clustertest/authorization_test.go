@@ -18,6 +18,7 @@ import (
 )
 
 func TestACLCallsWithoutAnAuthorizer(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
 		create := &kmsg.CreateACLsRequest{Creations: make([]kmsg.CreateACLsRequestCreation, 2)}
 		remove := &kmsg.DeleteACLsRequest{Filters: make([]kmsg.DeleteACLsRequestFilter, 2)}
@@ -75,6 +76,7 @@ func inBothModes(t *testing.T, test func(*testing.T, *Cluster)) {
 
 // With allow.everyone.if.no.acl.found, a node that served before it had the ACLs would show the topic to bob.
 func TestACLsHoldFromTheFirstRequestAfterARestart(t *testing.T) {
+	t.Parallel()
 	inBothModes(t, func(t *testing.T, c *Cluster) {
 		authorize(c, "allow.everyone.if.no.acl.found=true")
 		c.Start()
@@ -116,6 +118,7 @@ func TestACLsHoldFromTheFirstRequestAfterARestart(t *testing.T) {
 }
 
 func TestExpiredTokensAreRemoved(t *testing.T) {
+	t.Parallel()
 	inBothModes(t, func(t *testing.T, c *Cluster) {
 		authorize(c, "delegation.token.secret.key=s3cret", "delegation.token.expiry.check.interval.ms=1000")
 		c.Start()
@@ -136,6 +139,7 @@ func TestExpiredTokensAreRemoved(t *testing.T) {
 }
 
 func TestQuotasFollowThePrincipal(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1, Brokers: 1, Stopped: true}, func(t *testing.T, c *Cluster) {
 		authorize(c, "allow.everyone.if.no.acl.found=true")
 		c.Start()
@@ -160,6 +164,7 @@ func TestQuotasFollowThePrincipal(t *testing.T) {
 }
 
 func TestClientsCannotPoseAsTheZooKeeperController(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{ZooKeepers: 1, Brokers: 1, Stopped: true}, func(t *testing.T, c *Cluster) {
 		authorize(c)
 		c.Start()
@@ -180,6 +185,7 @@ func TestClientsCannotPoseAsTheZooKeeperController(t *testing.T) {
 
 // A controller without a quorum cannot know the ACLs.
 func TestEarlyStartListeners(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 5, Stopped: true}, func(t *testing.T, c *Cluster) {
 		authorize(c, "allow.everyone.if.no.acl.found=true", "super.users=")
 		early, late := c.Node(1), c.Node(2)
@@ -201,6 +207,7 @@ func TestEarlyStartListeners(t *testing.T) {
 
 // Everybody is anonymous here. Only the clients' host may use topics, groups and transactional ids.
 func TestBrokersNeedOnlyTheDocumentedRights(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 3, Properties: []string{
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 		"allow.everyone.if.no.acl.found=true",

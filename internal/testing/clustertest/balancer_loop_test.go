@@ -91,6 +91,7 @@ func (c *Cluster) setBrokerConfig(key, value string, ids ...int32) {
 }
 
 func TestTheBalancerIsOffByDefault(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1}, func(t *testing.T, c *Cluster) {
 		c.CreateTopic("t", 4, 1)
 		c.Start(c.Add(2, Broker, "kalda.balancer.enable=true"))
@@ -103,6 +104,7 @@ func TestTheBalancerIsOffByDefault(t *testing.T) {
 
 // Cruise Control 2111: a wrong capacity file blocked every plan. These nodes usually report no space at all.
 func TestTheBalancerFillsNewBrokersAndRebuildsADeadOneUnderLoad(t *testing.T) {
+	t.Parallel()
 	config := withBalancer(Config{Combined: 3}, "transaction.state.log.num.partitions=2")
 	Run(t, config, func(t *testing.T, c *Cluster) {
 		c.CreateTopic("load", 2, 3, "min.insync.replicas=2")
@@ -137,6 +139,7 @@ func TestTheBalancerFillsNewBrokersAndRebuildsADeadOneUnderLoad(t *testing.T) {
 // Cruise Control 1865, 2187 and 147: the dead broker was needed for its own removal. Redpanda 12307 and 26054:
 // its single replicas flooded the log.
 func TestTheBalancerWaitsThenRebuildsAndNamesWhatItCannot(t *testing.T) {
+	t.Parallel()
 	Run(t, withBalancer(Config{Controllers: 1, Brokers: 3}), func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("double", []int32{2, 4})
 		c.CreateTopicOn("single", []int32{4})
@@ -160,6 +163,7 @@ func TestTheBalancerWaitsThenRebuildsAndNamesWhatItCannot(t *testing.T) {
 }
 
 func TestTheBalancerStandsStillWhileManyBrokersAreDown(t *testing.T) {
+	t.Parallel()
 	Run(t, withBalancer(Config{Controllers: 1, Brokers: 4}), func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("a", []int32{2, 4})
 		c.CreateTopicOn("b", []int32{3, 5})
@@ -175,6 +179,7 @@ func TestTheBalancerStandsStillWhileManyBrokersAreDown(t *testing.T) {
 
 // The dead broker has the only copy of a record, and the leader waits for it.
 func TestARebuildKeepsTheReplicaThatALeaderWaitsFor(t *testing.T) {
+	t.Parallel()
 	Run(t, withBalancer(Config{Controllers: 1, Brokers: 3}), func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3}, "min.insync.replicas=2")
 		c.Produce("t", 0, "a")
@@ -191,6 +196,7 @@ func TestARebuildKeepsTheReplicaThatALeaderWaitsFor(t *testing.T) {
 
 // Cruise Control 2382: more moves were started at a broker whose replicas had fallen behind.
 func TestTheBalancerStartsNoMoveAtABrokerThatFallsBehind(t *testing.T) {
+	t.Parallel()
 	config := withBalancer(Config{Controllers: 1, Brokers: 3}, "replica.lag.time.max.ms=3000")
 	Run(t, config, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("lagging", []int32{2, 3})
@@ -211,6 +217,7 @@ func TestTheBalancerStartsNoMoveAtABrokerThatFallsBehind(t *testing.T) {
 
 // Cruise Control 150: moves saturated the brokers. 1511: a throttle was removed while its move still ran.
 func TestTheBalancersThrottledMoveSurvivesAFailover(t *testing.T) {
+	t.Parallel()
 	Run(t, withBalancer(Config{Controllers: 3, Brokers: 2}, slowMoves), func(t *testing.T, c *Cluster) {
 		c.createLarge("t", 4)
 		c.setBrokerConfig("cordoned.log.dirs", "*", 4)
@@ -237,6 +244,7 @@ func TestTheBalancersThrottledMoveSurvivesAFailover(t *testing.T) {
 
 // Cruise Control 664: the destination died, and the plan hung for ever.
 func TestTheBalancerPlansAgainIfADestinationFails(t *testing.T) {
+	t.Parallel()
 	for name, fail := range map[string]func(*Node){
 		"broker": (*Node).Kill,
 		"directory": func(n *Node) {
@@ -272,6 +280,7 @@ func TestTheBalancerPlansAgainIfADestinationFails(t *testing.T) {
 // Cruise Control 2382: moves piled on one broker. 942: they looked finished at once. Redpanda 9593: they ran
 // in batches. Redpanda 5839: those in flight were not counted.
 func TestTheBalancerLimitsItsMovesAndRefillsThem(t *testing.T) {
+	t.Parallel()
 	config := withBalancer(Config{Combined: 1}, slowMoves, "kalda.balancer.moves.per.broker=2")
 	Run(t, config, func(t *testing.T, c *Cluster) {
 		c.CreateTopic("t", 10, 1)
@@ -306,6 +315,7 @@ func TestTheBalancerLimitsItsMovesAndRefillsThem(t *testing.T) {
 
 // Redpanda 9452: a removal made no progress under load, and nothing said so.
 func TestTheBalancerSaysWhenTheBytesLeftDoNotFall(t *testing.T) {
+	t.Parallel()
 	config := withBalancer(Config{Combined: 1, Brokers: 1}, slowMoves)
 	Run(t, config, func(t *testing.T, c *Cluster) {
 		c.createLarge("t", 2)
@@ -321,6 +331,7 @@ func TestTheBalancerSaysWhenTheBytesLeftDoNotFall(t *testing.T) {
 
 // Cruise Control 2385: the removal of a throttle hung on an inherited one.
 func TestTheBalancerLeavesTheOperatorsMovesAndThrottlesAlone(t *testing.T) {
+	t.Parallel()
 	Run(t, withBalancer(Config{Controllers: 1, Brokers: 4}), func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("rebuilt", []int32{2, 5})
 		c.createLarge("t", 3)
@@ -346,6 +357,7 @@ func TestTheBalancerLeavesTheOperatorsMovesAndThrottlesAlone(t *testing.T) {
 }
 
 func TestDecommissionWorksBesideTheBalancer(t *testing.T) {
+	t.Parallel()
 	Run(t, withBalancer(Config{Combined: 1, Brokers: 2}), func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("other", []int32{1})
 		c.createLarge("t", 3)
@@ -360,6 +372,7 @@ func TestDecommissionWorksBesideTheBalancer(t *testing.T) {
 }
 
 func TestInternalTopicsGrowBesideTheBalancer(t *testing.T) {
+	t.Parallel()
 	Run(t, withBalancer(Config{Combined: 1}), func(t *testing.T, c *Cluster) {
 		c.Eventually(func(ctx context.Context) error {
 			return c.Admin().FindGroupCoordinators(ctx, "g").Error()
@@ -373,6 +386,7 @@ func TestInternalTopicsGrowBesideTheBalancer(t *testing.T) {
 }
 
 func TestAControllerThatCannotLogInToTheBrokersDoesNotStartWithTheBalancer(t *testing.T) {
+	t.Parallel()
 	Run(t, withBalancer(Config{Controllers: 1, Stopped: true}), func(t *testing.T, c *Cluster) {
 		n := c.Node(1)
 		n.Properties = []string{
@@ -387,6 +401,7 @@ func TestAControllerThatCannotLogInToTheBrokersDoesNotStartWithTheBalancer(t *te
 
 // The balancer has the rights of the nodes' own principal, and no others.
 func TestTheBalancerLogsInAndObeysACLs(t *testing.T) {
+	t.Parallel()
 	Run(t, withBalancer(Config{Controllers: 1, Brokers: 2, Stopped: true}), func(t *testing.T, c *Cluster) {
 		secureLinks(c, certtest.NewCA(t))
 		for _, n := range c.Nodes {
@@ -421,6 +436,7 @@ func TestTheBalancerLogsInAndObeysACLs(t *testing.T) {
 }
 
 func TestTheRebuildDelayBeginsAgainAfterATotalOutage(t *testing.T) {
+	t.Parallel()
 	Run(t, withBalancer(Config{Controllers: 1, Brokers: 3}), func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("a", []int32{2, 4})
 		c.CreateTopicOn("b", []int32{3, 2})
@@ -440,6 +456,7 @@ func TestTheRebuildDelayBeginsAgainAfterATotalOutage(t *testing.T) {
 }
 
 func TestTheBalancerCopiesAPartitionWithUncleanElectionsOnlyToDrain(t *testing.T) {
+	t.Parallel()
 	const key = "unclean.leader.election.enable"
 	for name, enable := range map[string]func(*Cluster){
 		"topic":   func(c *Cluster) { c.Start(); c.CreateTopic("t", 2, 1, key+"=true") },
@@ -487,6 +504,7 @@ func TestTheBalancerCopiesAPartitionWithUncleanElectionsOnlyToDrain(t *testing.T
 }
 
 func TestADecommissionedBrokerWithoutACordonStaysEmptyUntilItsMarkIsDeleted(t *testing.T) {
+	t.Parallel()
 	Run(t, withBalancer(Config{Controllers: 1, Brokers: 2, Stopped: true}), func(t *testing.T, c *Cluster) {
 		for _, n := range c.Nodes {
 			n.Format.Release = "4.1"
@@ -509,6 +527,7 @@ func TestADecommissionedBrokerWithoutACordonStaysEmptyUntilItsMarkIsDeleted(t *t
 }
 
 func TestTheBalancerFirstRebuildsThePartitionWithTheFewestReplicasInSync(t *testing.T) {
+	t.Parallel()
 	config := withBalancer(Config{Controllers: 1, Brokers: 4}, slowMoves, "kalda.balancer.moves.per.broker=1")
 	Run(t, config, func(t *testing.T, c *Cluster) {
 		c.Node(5).Stop()
@@ -526,6 +545,7 @@ func TestTheBalancerFirstRebuildsThePartitionWithTheFewestReplicasInSync(t *test
 }
 
 func TestDecommissionWithThrottleListsThatHaveRoomForOneMove(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
 		c.CreateTopic("t", 9, 1)
 		c.Start(c.Add(3, Broker))
@@ -541,6 +561,7 @@ func TestDecommissionWithThrottleListsThatHaveRoomForOneMove(t *testing.T) {
 }
 
 func TestBalancingLeavesAPartitionWithFewerReplicasThanItsMinimumISR(t *testing.T) {
+	t.Parallel()
 	config := Config{Controllers: 1, Brokers: 2, Properties: []string{"min.insync.replicas=2"}}
 	Run(t, config, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("a", []int32{2})

@@ -7,6 +7,7 @@ import (
 
 // The balancer reads from broker 2, whose slow directory keeps it from learning that broker 5 is fenced.
 func TestTheBalancerLeavesAReaderWithOutdatedMetadata(t *testing.T) {
+	t.Parallel()
 	Run(t, withBalancer(Config{Controllers: 1, Brokers: 4}), func(t *testing.T, c *Cluster) {
 		for topic, broker := range map[string]int32{"z": 2, "a": 3, "b": 4, "c": 5} {
 			c.CreateTopicOn(topic, []int32{broker})

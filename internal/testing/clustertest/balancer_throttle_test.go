@@ -39,6 +39,7 @@ func (c *Cluster) stallMetadata(broker int32, resume chan struct{}) {
 
 // Broker 5 dies while broker 2 cannot confirm a throttle. Only topic a needs broker 2 for its rebuild.
 func TestAThrottleThatCannotBeSetHoldsBackOnlyItsBrokersMoves(t *testing.T) {
+	t.Parallel()
 	plain := Config{Controllers: 1, Brokers: 4, Properties: []string{"replica.fetch.max.bytes=20000"}}
 	for name, config := range map[string]Config{
 		"command":  plain,

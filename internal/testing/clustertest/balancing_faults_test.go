@@ -68,6 +68,7 @@ func (c *Cluster) drainWithOperator(client *kgo.Client, matches func(kmsg.Reques
 }
 
 func TestAMoveIsPlannedAgainIfTheDestinationsDirectoryFails(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 3, Stopped: true}, func(t *testing.T, c *Cluster) {
 		c.Node(2).Properties = []string{"log.dirs=/one,/two", "metadata.log.dir=/metadata"}
 		c.Start()
@@ -83,6 +84,7 @@ func TestAMoveIsPlannedAgainIfTheDestinationsDirectoryFails(t *testing.T) {
 }
 
 func TestDecommissionNamesAMoveThatWaitsForAStayingReplica(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{ZooKeepers: 1, Brokers: 4}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{3, 2})
 		c.Node(2).Stop()
@@ -95,6 +97,7 @@ func TestDecommissionNamesAMoveThatWaitsForAStayingReplica(t *testing.T) {
 }
 
 func TestDecommissionDoesNotCordonTheOnlyRunningBroker(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
 		c.Node(3).Stop()
 		c.startBalancing("decommission 2 --no-unregister").wantExit(1, "no broker would remain")
@@ -105,6 +108,7 @@ func TestDecommissionDoesNotCordonTheOnlyRunningBroker(t *testing.T) {
 
 // Version 0 of the request, the only one before Kafka 4.1, lets the replication factor change.
 func TestAnOperatorsMoveAfterTheViewIsNotReplaced(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1, Brokers: 3}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{3})
 		versions := kversion.Stable()
@@ -117,6 +121,7 @@ func TestAnOperatorsMoveAfterTheViewIsNotReplaced(t *testing.T) {
 }
 
 func TestAnOperatorsThrottlesSetDuringTheCleanUpStay(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{3})
 		c.CreateTopicOn("other", []int32{2}) // Broker 1 is the emptier one.
@@ -142,6 +147,7 @@ func TestAnOperatorsThrottlesSetDuringTheCleanUpStay(t *testing.T) {
 }
 
 func TestATopicWhoseThrottlesAreRefusedIsNamedAndHoldsUpNoOthers(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("full", []int32{2})
 		c.CreateTopicOn("other", []int32{2})

@@ -17,6 +17,7 @@ import (
 
 // The destination's disk fills up during the copy. Its directory stays online, and another broker has room.
 func TestAMoveIsPlannedAgainIfTheDestinationRunsOutOfSpace(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 3, Properties: []string{"replica.fetch.max.bytes=100000"}}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("other", []int32{4})
 		c.CreateTopicOn("t", []int32{3}, "segment.bytes=1048576")

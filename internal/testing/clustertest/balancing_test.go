@@ -196,6 +196,7 @@ func (c *Cluster) countCopies() func() int {
 }
 
 func TestThreeBrokersGrowToFiveAndShrinkToThreeUnderLoad(t *testing.T) {
+	t.Parallel()
 	config := Config{Combined: 3, Dynamic: true, Properties: []string{"transaction.state.log.num.partitions=2"}}
 	Run(t, config, func(t *testing.T, c *Cluster) {
 		c.CreateTopic("load", 2, 3, "min.insync.replicas=2")
@@ -250,6 +251,7 @@ func TestThreeBrokersGrowToFiveAndShrinkToThreeUnderLoad(t *testing.T) {
 
 // Strimzi 133 and 4112: scaling down dropped brokers that still held replicas.
 func TestADeadBrokerIsNotUnregisteredWhileItHoldsAReplica(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("single", []int32{3})
 		c.CreateTopicOn("double", []int32{3, 1})
@@ -270,6 +272,7 @@ func TestADeadBrokerIsNotUnregisteredWhileItHoldsAReplica(t *testing.T) {
 }
 
 func TestAnImpossibleDecommissionChangesNothing(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 2, Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
 		c.CreateTopic("t", 1, 2)
 		for line, want := range map[string]string{
@@ -287,6 +290,7 @@ func TestAnImpossibleDecommissionChangesNothing(t *testing.T) {
 }
 
 func TestAnInterruptedRunIsAdoptedAndItsMovesToADeadBrokerAreCancelled(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{3})
 		for range 30 {
@@ -317,6 +321,7 @@ func TestAnInterruptedRunIsAdoptedAndItsMovesToADeadBrokerAreCancelled(t *testin
 
 // Cruise Control 2385: the removal of a throttle hung on one that the broker inherited.
 func TestBalanceLeavesAnInheritedThrottleAlone(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1}, func(t *testing.T, c *Cluster) {
 		c.CreateTopic("t", 4, 1)
 		c.fill("t", 4)
@@ -338,6 +343,7 @@ func TestBalanceLeavesAnInheritedThrottleAlone(t *testing.T) {
 }
 
 func TestDecommissionInZooKeeperMode(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{ZooKeepers: 1, Brokers: 3}, func(t *testing.T, c *Cluster) {
 		c.CreateTopic("t", 3, 2)
 		run := c.startBalancing("decommission 3")
@@ -352,6 +358,7 @@ func TestDecommissionInZooKeeperMode(t *testing.T) {
 
 // Metadata omits the topics that the user may not describe, so a broker can look empty.
 func TestDecommissionNeedsToSeeAllTopics(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1, Brokers: 1, Stopped: true}, func(t *testing.T, c *Cluster) {
 		authorize(c)
 		c.Start()

@@ -10,6 +10,7 @@ import (
 )
 
 func TestBlackout_TwoSyncedNodesOfThreeServe(t *testing.T) {
+	t.Parallel()
 	for name, also := range map[string]func(*Cluster, []*Node){
 		"intact": func(*Cluster, []*Node) {},
 		"torn writes": func(c *Cluster, survivors []*Node) {
@@ -42,6 +43,7 @@ func TestBlackout_TwoSyncedNodesOfThreeServe(t *testing.T) {
 }
 
 func TestBlackout_BrokersStartOneAtATimeByReadiness(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3, 4}, "flush.messages=1")
 		c.Produce("t", 0, "a")
@@ -61,6 +63,7 @@ func TestBlackout_BrokersStartOneAtATimeByReadiness(t *testing.T) {
 
 // A snapshot of a running node looks like a power loss, after which a synced node has lost nothing.
 func TestBlackout_RestoredSnapshotDoesNotLeadAlone(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 2, Properties: []string{syncEveryRecord}}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3})
 		c.Produce("t", 0, "a")

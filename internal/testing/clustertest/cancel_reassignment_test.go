@@ -21,6 +21,7 @@ func assignOrCancel(ctx context.Context, c *Cluster, replicas ...int32) error {
 
 // The last leader is a new replica, and an original one is only eligible.
 func TestCancel_KeepsTheLastLeader(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 5}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3}, "min.insync.replicas=2")
 		c.Node(5).Stop()
@@ -62,6 +63,7 @@ func loseRecordOnLastLeader(c *Cluster) {
 }
 
 func TestCancel_IsRefusedUntilTheLeaderHasCaughtUp(t *testing.T) {
+	t.Parallel()
 	for _, leader := range []string{"still down", "catching up", "stopped again"} {
 		t.Run(leader, func(t *testing.T) {
 			Run(t, Config{Controllers: 1, Brokers: 5}, func(t *testing.T, c *Cluster) {
@@ -88,6 +90,7 @@ func TestCancel_IsRefusedUntilTheLeaderHasCaughtUp(t *testing.T) {
 
 // Broker 4, an original replica, and the new replica 5 never return.
 func TestCancel_SucceedsAfterTheCatchUpWhileReplicasAreDown(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 5}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3, 4})
 		c.Produce("t", 0, "a")

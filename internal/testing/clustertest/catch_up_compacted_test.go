@@ -9,6 +9,7 @@ import (
 
 // Node 3 has compacted the end of epoch 0 away, so it continues node 2's log with another epoch than node 4.
 func TestCatchUp_CompactionIsNoDispute(t *testing.T) {
+	t.Parallel()
 	config := Config{Controllers: 1, Brokers: 3, Properties: []string{
 		"log.cleaner.backoff.ms=500", "replica.high.watermark.checkpoint.interval.ms=3600000",
 	}}

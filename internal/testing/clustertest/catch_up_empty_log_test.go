@@ -23,6 +23,7 @@ func emptyLogBesideAStaleTail(t *testing.T, c *Cluster) {
 }
 
 func TestCatchUp_EmptyLogIgnoresAStaleTail(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		emptyLogBesideAStaleTail(t, c)
 		c.Node(3).Kill()
@@ -35,6 +36,7 @@ func TestCatchUp_EmptyLogIgnoresAStaleTail(t *testing.T) {
 }
 
 func TestCatchUp_EmptyLogThatLostRecordsDoesNotGuess(t *testing.T) {
+	t.Parallel()
 	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
 		emptyLogBesideAStaleTail(t, c)
 		c.PowerOff(KeepUnsynced, c.Node(3))
@@ -50,6 +52,7 @@ func TestCatchUp_EmptyLogThatLostRecordsDoesNotGuess(t *testing.T) {
 
 // The batch that holds the log start comes from a replica that has missed the deletion.
 func TestCatchUp_KeepsALogStartInsideABatch(t *testing.T) {
+	t.Parallel()
 	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3, 4})
 		producer := c.Producer(kgo.ManualFlushing())
@@ -85,6 +88,7 @@ func emptyLogOfALostHistory(t *testing.T, c *Cluster, values ...string) {
 }
 
 func TestCatchUp_EmptyLogOfALostHistoryErasesNothing(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		emptyLogOfALostHistory(t, c, "b")
 		c.Node(3).Kill()
@@ -97,6 +101,7 @@ func TestCatchUp_EmptyLogOfALostHistoryErasesNothing(t *testing.T) {
 }
 
 func TestEmptyFollowerOfALostHistoryCopiesWhatWasCommittedSince(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		emptyLogOfALostHistory(t, c, "b", "c", "d", "e")
 		c.Node(2).Start()
@@ -108,6 +113,7 @@ func TestEmptyFollowerOfALostHistoryCopiesWhatWasCommittedSince(t *testing.T) {
 
 // Each leader's epoch has no record, so no other replica knows it.
 func TestEmptyLogFollowsAfterLeadingIdly(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3})
 		c.Produce("t", 0, "a")

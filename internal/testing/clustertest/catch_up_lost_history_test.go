@@ -35,6 +35,7 @@ func loseHistoryThenPower(t *testing.T, c *Cluster, unclean string) {
 }
 
 func TestCatchUp_LostHistoryDoesNotReplaceLaterRecords(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		loseHistoryThenPower(t, c, "true")
 		wantLog(t, c, "a", "b")
@@ -42,6 +43,7 @@ func TestCatchUp_LostHistoryDoesNotReplaceLaterRecords(t *testing.T) {
 }
 
 func TestCatchUp_LostHistoryWaitsForAnOperatorWithoutUncleanElections(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		loseHistoryThenPower(t, c, "false")
 		c.Node(4).Wipe()

@@ -14,6 +14,7 @@ import (
 
 // Each round lasts longer than the time between two deletions by retention (KAFKA-7322).
 func TestCompactionAndRetentionBothProgressOnOneLog(t *testing.T) {
+	t.Parallel()
 	config := Config{Combined: 1, Properties: []string{
 		"log.cleaner.io.max.bytes.per.second=20000", "log.retention.check.interval.ms=10000",
 	}}
@@ -39,6 +40,7 @@ func TestCompactionAndRetentionBothProgressOnOneLog(t *testing.T) {
 }
 
 func TestCompactionThatDoesNotFitLeavesTheDiskWritable(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1}, func(t *testing.T, c *Cluster) {
 		n := c.Node(1)
 		c.CreateTopicOn("t", []int32{1})
@@ -64,6 +66,7 @@ func TestCompactionThatDoesNotFitLeavesTheDiskWritable(t *testing.T) {
 
 // The copy of the first segment fits one and a half times. The other 40 segments hold one key.
 func TestCleanerRetriesWithLessHeadroom(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1}, func(t *testing.T, c *Cluster) {
 		n := c.Node(1)
 		c.CreateTopicOn("t", []int32{1}, "cleanup.policy=compact", "segment.bytes=2097152", "min.compaction.lag.ms=60000")

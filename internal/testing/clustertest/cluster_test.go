@@ -14,6 +14,7 @@ func wantValues(t *testing.T, got []string, want ...string) {
 
 // The power-loss tests mean something only if the harness does lose what was not synced.
 func TestOnlyPowerLossDropsUnsyncedRecords(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1}, func(t *testing.T, c *Cluster) {
 		n := c.Node(1)
 		c.CreateTopic("t", 1, 1)
@@ -31,6 +32,7 @@ func TestOnlyPowerLossDropsUnsyncedRecords(t *testing.T) {
 }
 
 func TestEveryTopologySurvivesTheActiveController(t *testing.T) {
+	t.Parallel()
 	for name, config := range map[string]Config{
 		"combined": {Combined: 3},
 		"separate": {Controllers: 3, Brokers: 1},

@@ -62,6 +62,7 @@ func (c compactedTopic) compactOnceOnReturn() {
 
 // Node 3 has the abort marker and its index entry. Node 2 has removed both, so its copy is empty.
 func TestCompactionAndARepairOfAnAbortMarkerKeepLaterCommits(t *testing.T) {
+	t.Parallel()
 	runCompacted(t, []int32{2, 3}, func(t *testing.T, c compactedTopic) {
 		producer := c.Producer(kgo.TransactionalID("x"))
 		c.must(producer.BeginTransaction())
@@ -117,6 +118,7 @@ func runAfterATransactionalDelete(t *testing.T, test func(*testing.T, compactedT
 }
 
 func TestCompactionAndARepairCopyNoTombstoneWithoutItsMarker(t *testing.T) {
+	t.Parallel()
 	runAfterATransactionalDelete(t, func(t *testing.T, c compactedTopic) {
 		c.damage(t, 2, 0)
 		c.Records("t", 0)
@@ -130,6 +132,7 @@ func TestCompactionAndARepairCopyNoTombstoneWithoutItsMarker(t *testing.T) {
 }
 
 func TestCompactionAndARepairLeaveNoTombstoneWithoutItsMarker(t *testing.T) {
+	t.Parallel()
 	runAfterATransactionalDelete(t, func(t *testing.T, c compactedTopic) {
 		c.damage(t, 3, 2, 3)
 		time.Sleep(20 * time.Minute)
@@ -139,6 +142,7 @@ func TestCompactionAndARepairLeaveNoTombstoneWithoutItsMarker(t *testing.T) {
 
 // The replay after the first repair reads the damaged commit marker as an abort.
 func TestDisk_RepairOfACommitMarkerShowsItsRecords(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 3}, func(t *testing.T, cluster *Cluster) {
 		c := compactedTopic{cluster}
 		c.CreateTopicOn("t", []int32{2, 3})
@@ -162,6 +166,7 @@ func TestDisk_RepairOfACommitMarkerShowsItsRecords(t *testing.T) {
 
 // The replay after the first repair takes a damaged batch in an old segment for a transactional one.
 func TestDisk_RepairEndsATransactionThatDamageOpened(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 3}, func(t *testing.T, cluster *Cluster) {
 		c := compactedTopic{cluster}
 		c.CreateTopicOn("t", []int32{2, 3}, "segment.ms=5000")

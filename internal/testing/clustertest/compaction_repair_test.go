@@ -31,6 +31,7 @@ func awaitRepair(n *Node) {
 }
 
 func TestCompactionDeletesAValueThatARepairBroughtBack(t *testing.T) {
+	t.Parallel()
 	runCompacted(t, []int32{2, 3}, func(t *testing.T, c compactedTopic) {
 		producer := c.Producer(kgo.ProducerLinger(time.Second))
 		c.must(producer.ProduceSync(t.Context(),
@@ -48,6 +49,7 @@ func TestCompactionDeletesAValueThatARepairBroughtBack(t *testing.T) {
 }
 
 func TestCompactionHidesAbortedRecordsThatARepairBroughtBack(t *testing.T) {
+	t.Parallel()
 	runCompacted(t, []int32{2, 3}, func(t *testing.T, c compactedTopic) {
 		producer := c.Producer(kgo.TransactionalID("x"))
 		c.must(producer.BeginTransaction())
@@ -73,6 +75,7 @@ func TestCompactionHidesAbortedRecordsThatARepairBroughtBack(t *testing.T) {
 
 // The snapshot at the second segment has an open transaction, whose marker compaction has removed since.
 func TestCompactionAndARepairReviveNoTransaction(t *testing.T) {
+	t.Parallel()
 	config := Config{Controllers: 1, Brokers: 3, Properties: []string{
 		"log.cleaner.backoff.ms=500", "producer.id.expiration.ms=5000",
 		"producer.id.expiration.check.interval.ms=1000",
@@ -125,6 +128,7 @@ func (c compactedTopic) wantStable(id int32) {
 // Node 3 has restarted, and compacts before it expires the producer. It keeps the emptied last batch, while
 // node 2 drops that batch and its marker. Under transaction.version 2 neither would keep it.
 func TestCompactionAndARepairCopyNoBatchWithoutItsMarker(t *testing.T) {
+	t.Parallel()
 	config := Config{ZooKeepers: 1, Brokers: 3, Properties: []string{
 		"log.cleaner.backoff.ms=500", "producer.id.expiration.ms=5000",
 	}}

@@ -30,6 +30,7 @@ func copyFolder(c *Cluster, n *Node, folder string) (restore func()) {
 
 // The directory's cleaner checkpoint is newer than the restored folder.
 func TestCompactionStartsOverInARestoredFolder(t *testing.T) {
+	t.Parallel()
 	for name, growsAfterTheBackup := range map[string]bool{"shorter": true, "as long": false} {
 		t.Run(name, func(t *testing.T) {
 			config := Config{Controllers: 1, Brokers: 2, Properties: []string{"log.cleaner.backoff.ms=60000"}}
@@ -62,6 +63,7 @@ func TestCompactionStartsOverInARestoredFolder(t *testing.T) {
 
 // A follower's copy of a tombstone has the leader's horizon, so only the operator knows that it is unapplied.
 func TestCompactionStartsOverWithoutItsCheckpoint(t *testing.T) {
+	t.Parallel()
 	config := Config{Controllers: 1, Brokers: 2, Properties: []string{"log.cleaner.backoff.ms=60000"}}
 	Run(t, config, func(t *testing.T, cluster *Cluster) {
 		c, n := compactedTopic{cluster}, cluster.Node(3)
@@ -92,6 +94,7 @@ func TestCompactionStartsOverWithoutItsCheckpoint(t *testing.T) {
 }
 
 func TestCompactionRestsWithATombstoneBeforeTheLogStart(t *testing.T) {
+	t.Parallel()
 	// The rate limit lets virtual time advance if the cleaner never rests.
 	properties := []string{"log.cleaner.backoff.ms=15000", "log.cleaner.io.max.bytes.per.second=2000"}
 	Run(t, Config{Combined: 1, Properties: properties}, func(t *testing.T, cluster *Cluster) {
@@ -112,6 +115,7 @@ func TestCompactionRestsWithATombstoneBeforeTheLogStart(t *testing.T) {
 
 // The backup's shorter segment replaces the full one, and the newer segment stays.
 func TestBackupUnpackedOverACompactedLogIsCompleted(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, cluster *Cluster) {
 		c, n := compactedTopic{cluster}, cluster.Node(2)
 		c.CreateTopicOn("t", []int32{2, 3}, "cleanup.policy=compact", "segment.ms=600000")

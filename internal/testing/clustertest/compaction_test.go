@@ -92,6 +92,7 @@ func (c compactedTopic) wantOn(id int32, want map[string]string) {
 }
 
 func TestCompactionKeepsATombstoneForAReplicaThatIsDown(t *testing.T) {
+	t.Parallel()
 	runCompacted(t, []int32{2, 3, 4}, func(t *testing.T, c compactedTopic) {
 		producer := c.Producer()
 		c.put(producer, "doomed", "old value")
@@ -119,6 +120,7 @@ func TestCompactionKeepsATombstoneForAReplicaThatIsDown(t *testing.T) {
 }
 
 func TestCompactionKeepsATombstoneThatAPowerLossTookFromAReplica(t *testing.T) {
+	t.Parallel()
 	runCompacted(t, []int32{2, 4}, func(t *testing.T, c compactedTopic) {
 		producer := c.Producer()
 		c.put(producer, "doomed", "old value")
@@ -134,6 +136,7 @@ func TestCompactionKeepsATombstoneThatAPowerLossTookFromAReplica(t *testing.T) {
 }
 
 func TestCompactionKeepsAnAbortMarkerForAReplicaThatIsDown(t *testing.T) {
+	t.Parallel()
 	runCompacted(t, []int32{2, 3, 4}, func(t *testing.T, c compactedTopic) {
 		producer := c.Producer(kgo.TransactionalID("x"))
 		c.must(producer.BeginTransaction())
@@ -152,6 +155,7 @@ func TestCompactionKeepsAnAbortMarkerForAReplicaThatIsDown(t *testing.T) {
 }
 
 func TestCompactionKeepsATombstoneForANewReplicaThatHasFallenBehind(t *testing.T) {
+	t.Parallel()
 	runCompacted(t, []int32{2, 3}, func(t *testing.T, c compactedTopic) {
 		producer := c.Producer()
 		c.put(producer, "doomed", "old value")
@@ -174,6 +178,7 @@ func TestCompactionKeepsATombstoneForANewReplicaThatHasFallenBehind(t *testing.T
 
 // A cleaner that is turned off reports no progress, as Apache's brokers do.
 func TestCompactionGoesOnBesideAReplicaThatReportsNoProgress(t *testing.T) {
+	t.Parallel()
 	runCompacted(t, []int32{2, 4}, func(t *testing.T, c compactedTopic) {
 		c.Node(4).Stop()
 		c.put(c.Producer(), "doomed", "")
@@ -187,6 +192,7 @@ func TestCompactionGoesOnBesideAReplicaThatReportsNoProgress(t *testing.T) {
 }
 
 func TestCompactionKeepsATombstoneInZooKeeperMode(t *testing.T) {
+	t.Parallel()
 	runCompactedOn(t, Config{ZooKeepers: 1, Brokers: 2}, []int32{1, 2}, func(t *testing.T, c compactedTopic) {
 		c.Node(2).Stop()
 		c.put(c.Client(kgo.DisableIdempotentWrite()), "doomed", "")
@@ -201,6 +207,7 @@ func TestCompactionKeepsATombstoneInZooKeeperMode(t *testing.T) {
 
 // The round replaces the clean segment first, and goes on after that segment's file has been removed.
 func TestCompactionOutlastsTheDeleteDelay(t *testing.T) {
+	t.Parallel()
 	config := Config{Combined: 1, Properties: []string{
 		"log.cleaner.backoff.ms=500", "log.cleaner.io.max.bytes.per.second=20000",
 	}}
@@ -225,6 +232,7 @@ func TestCompactionOutlastsTheDeleteDelay(t *testing.T) {
 
 // Node 4 copies a log in which the first records of epoch 1 were superseded. Node 2 has others there.
 func TestCompactionLetsACopyTruncateAFormerLeader(t *testing.T) {
+	t.Parallel()
 	runCompacted(t, []int32{2, 3, 4}, func(t *testing.T, c compactedTopic) {
 		producer := c.Producer()
 		c.put(producer, "a", "good")
@@ -250,6 +258,7 @@ func TestCompactionLetsACopyTruncateAFormerLeader(t *testing.T) {
 }
 
 func TestCompactionHidesEmptiedEpochStartsFromConsumers(t *testing.T) {
+	t.Parallel()
 	runCompacted(t, []int32{2, 3}, func(t *testing.T, c compactedTopic) {
 		c.put(c.Client(kgo.DisableIdempotentWrite()), "a", "first")
 		for range 3 {
@@ -275,6 +284,7 @@ func TestCompactionHidesEmptiedEpochStartsFromConsumers(t *testing.T) {
 
 // The fetch has opened the segment, and its read returns after two rounds have dropped the abort's index entry.
 func TestCompactionDuringASlowFetchShowsNoAbortedRecord(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1, Properties: []string{"log.cleaner.backoff.ms=500"}}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{1}, "cleanup.policy=compact", "segment.ms=4000", "min.compaction.lag.ms=12000",
 			"min.cleanable.dirty.ratio=0.01")
@@ -298,6 +308,7 @@ func TestCompactionDuringASlowFetchShowsNoAbortedRecord(t *testing.T) {
 }
 
 func TestCompactionOfALateTopicDoesNotStarveOthers(t *testing.T) {
+	t.Parallel()
 	config := Config{Combined: 1, Properties: []string{"log.cleaner.io.max.bytes.per.second=500000"}}
 	Run(t, config, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn(offsetsTopic, []int32{1}, "cleanup.policy=compact", "segment.ms=10000")
@@ -319,6 +330,7 @@ func TestCompactionOfALateTopicDoesNotStarveOthers(t *testing.T) {
 
 // The new value is in a sealed segment, and its marker in the active one.
 func TestCompactionSyncsTheMarkerThatItReliesOn(t *testing.T) {
+	t.Parallel()
 	runCompacted(t, []int32{2, 3, 4}, func(t *testing.T, c compactedTopic) {
 		setSegmentMs := func(ms string) {
 			_, err := c.Admin().AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "segment.ms", Value: &ms}}, "t")

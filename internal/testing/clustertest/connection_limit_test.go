@@ -9,6 +9,7 @@ import (
 )
 
 func TestFollowerKeepsItsConnectionToALeaderAtItsLimit(t *testing.T) {
+	t.Parallel()
 	config := Config{Controllers: 1, Brokers: 2, Stopped: true}
 	Run(t, config, func(t *testing.T, c *Cluster) {
 		leader := c.Node(2)
@@ -39,6 +40,7 @@ func TestFollowerKeepsItsConnectionToALeaderAtItsLimit(t *testing.T) {
 }
 
 func TestCatchUpNeedsOnlyOneConnectionToItsSource(t *testing.T) {
+	t.Parallel()
 	const partitions = 16
 	runInMode(t, modeNoELR, func(t *testing.T, c *Cluster) {
 		wipeTheLastLeader(c, partitions)

@@ -10,6 +10,7 @@ import (
 
 // Between JoinGroup and SyncGroup, a generation is only in the coordinator's memory.
 func TestARebalanceOutlastsANewLeaderEpochOfItsCoordinator(t *testing.T) {
+	t.Parallel()
 	Run(t, coordinatorCluster, func(t *testing.T, c *Cluster) {
 		placeCoordinators(c)
 		joined := askLeader(c, offsetsTopic, &kmsg.JoinGroupRequest{

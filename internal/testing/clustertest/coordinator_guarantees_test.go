@@ -17,6 +17,7 @@ import (
 
 // Another transactional id keeps committing offsets while it is being fenced.
 func TestFencedProducerAbortsNoOtherTransaction(t *testing.T) {
+	t.Parallel()
 	config := Config{Combined: 1, Properties: []string{"group.coordinator.append.linger.ms=20"}}
 	Run(t, config, func(t *testing.T, c *Cluster) {
 		for _, topic := range []string{txnStateTopic, offsetsTopic, "t"} {
@@ -53,6 +54,7 @@ func TestFencedProducerAbortsNoOtherTransaction(t *testing.T) {
 }
 
 func TestAbortRightAfterACommitIsNotFenced(t *testing.T) {
+	t.Parallel()
 	Run(t, coordinatorCluster, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn(txnStateTopic, []int32{3})
 		c.CreateTopicOn(offsetsTopic, []int32{3})
@@ -73,6 +75,7 @@ func TestAbortRightAfterACommitIsNotFenced(t *testing.T) {
 
 // The topic is deleted and created again while the group has no coordinator.
 func TestRecreatedTopicHasNoOldOffsets(t *testing.T) {
+	t.Parallel()
 	config := coordinatorCluster
 	config.Properties = []string{"offsets.topic.replication.factor=1"} // or other brokers would get replicas
 	Run(t, config, func(t *testing.T, c *Cluster) {
@@ -100,6 +103,7 @@ func TestRecreatedTopicHasNoOldOffsets(t *testing.T) {
 
 // The only consumer disconnects while the share coordinator is down, so its record's release is retried.
 func TestLateReleaseUndoesNoAcknowledgement(t *testing.T) {
+	t.Parallel()
 	Run(t, coordinatorCluster, func(t *testing.T, c *Cluster) {
 		s := newShareConsumer(t, c)
 		fetch := &kmsg.ShareFetchRequest{

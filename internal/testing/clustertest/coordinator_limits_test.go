@@ -13,6 +13,7 @@ import (
 )
 
 func TestOversizedTransactionDoesNotBlockOtherTimeouts(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn(txnStateTopic, []int32{1})
 		for id, topic := range map[string]string{"a": strings.Repeat("t", 200), "b": "t"} {
@@ -45,6 +46,7 @@ func joinClassicMembers(c *Cluster, count, userDataBytes int) {
 }
 
 func TestMemberTimesOutOfAGroupThatIsTooLargeToDowngrade(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn(offsetsTopic, []int32{1})
 		c.CreateTopicOn("t", []int32{1})
@@ -60,6 +62,7 @@ func TestMemberTimesOutOfAGroupThatIsTooLargeToDowngrade(t *testing.T) {
 }
 
 func TestBrokersRetentionBytesDoesNotDeleteShareState(t *testing.T) {
+	t.Parallel()
 	config := Config{Combined: 1, Properties: []string{
 		"log.retention.bytes=1", "log.roll.ms=5000", "log.retention.check.interval.ms=1000",
 	}}
@@ -86,6 +89,7 @@ func TestBrokersRetentionBytesDoesNotDeleteShareState(t *testing.T) {
 }
 
 func TestStaticMemberReturnsToAGroupThatIsAlmostTooLargeToDowngrade(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn(offsetsTopic, []int32{1})
 		c.CreateTopicOn("t", []int32{1})
@@ -100,6 +104,7 @@ func TestStaticMemberReturnsToAGroupThatIsAlmostTooLargeToDowngrade(t *testing.T
 }
 
 func TestGroupWithOneLargeMemberIsDowngraded(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn(offsetsTopic, []int32{1})
 		c.CreateTopicOn("t", []int32{1})

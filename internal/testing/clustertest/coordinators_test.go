@@ -89,6 +89,7 @@ func wantCommitted(t *testing.T, c *Cluster, want int64) {
 }
 
 func TestClassicGroupSurvivesItsCoordinator(t *testing.T) {
+	t.Parallel()
 	Run(t, coordinatorCluster, func(t *testing.T, c *Cluster) {
 		placeCoordinators(c)
 		joined := askLeader(c, offsetsTopic, &kmsg.JoinGroupRequest{
@@ -106,6 +107,7 @@ func TestClassicGroupSurvivesItsCoordinator(t *testing.T) {
 }
 
 func TestConsumerGroupSurvivesItsCoordinator(t *testing.T) {
+	t.Parallel()
 	Run(t, coordinatorCluster, func(t *testing.T, c *Cluster) {
 		placeCoordinators(c)
 		code := func(r *kmsg.ConsumerGroupHeartbeatResponse) int16 { return r.ErrorCode }
@@ -156,6 +158,7 @@ func awaitInternalTopics(c *Cluster, minISR string, isr ...int32) {
 }
 
 func TestInternalTopicsGrowWhenBrokersJoin(t *testing.T) {
+	t.Parallel()
 	config := Config{Controllers: 1, Brokers: 1, Properties: []string{"offsets.topic.num.partitions=1"}}
 	Run(t, config, func(t *testing.T, c *Cluster) {
 		c.CreateTopic("t", 1, 1)
@@ -172,6 +175,7 @@ func TestInternalTopicsGrowWhenBrokersJoin(t *testing.T) {
 }
 
 func TestFirstBrokerOfAClusterCreatesNoInternalTopic(t *testing.T) {
+	t.Parallel()
 	config := Config{Controllers: 3, Brokers: 1}
 	Run(t, config, func(t *testing.T, c *Cluster) {
 		first := c.Node(4)

@@ -17,6 +17,7 @@ func damageEpoch(log []byte) []byte {
 func damageEpochAndRecord(log []byte) []byte { return corruptText("second")(damageEpoch(log)) }
 
 func TestDamage_ToAnEpochDoesNotKeepARestartedFollowerOut(t *testing.T) {
+	t.Parallel()
 	for name, end := range map[string]func(*Node){"stopped": (*Node).Stop, "killed": (*Node).Kill} {
 		t.Run(name, func(t *testing.T) {
 			runWithTwoReplicas(t, func(t *testing.T, c *Cluster) {
@@ -33,6 +34,7 @@ func TestDamage_ToAnEpochDoesNotKeepARestartedFollowerOut(t *testing.T) {
 
 // The leader finds the damage while the follower, which has the only intact copy, is down.
 func TestDamage_ToTheLeadersEpochIsRepaired(t *testing.T) {
+	t.Parallel()
 	runOnControlPlanes(t, []string{currentKRaft, oldKRaft, zooKeeperMode}, func(t *testing.T, c *Cluster) {
 		c.Node(3).Stop()
 		editSegment(t, c.Node(2), firstSegment, damageEpochAndRecord)
@@ -61,6 +63,7 @@ func produceInTwoEpochs(c *Cluster) {
 
 // Only the epoch file shows that the batch's epoch has existed, and the follower's log ends in it.
 func TestDamage_ToTheOnlyBatchOfAnEpochIsRepairedAfterARestart(t *testing.T) {
+	t.Parallel()
 	for name, epochByte := range map[string]int{"raised": 13, "lowered": 15} {
 		t.Run(name, func(t *testing.T) {
 			Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
@@ -85,6 +88,7 @@ func TestDamage_ToTheOnlyBatchOfAnEpochIsRepairedAfterARestart(t *testing.T) {
 // The leader's epoch file is right, and one bit raises the base offset of the first batch of an earlier
 // epoch. The follower has part of that epoch, which is longer than one fetch.
 func TestDamage_ToABaseOffsetKeepsItsEpoch(t *testing.T) {
+	t.Parallel()
 	for name, bit := range map[string]byte{"intact": 0, "damaged": 1} {
 		t.Run(name, func(t *testing.T) {
 			Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {

@@ -61,6 +61,7 @@ func sendRecords(
 
 // A start replays the damaged header of a producer's last batch, and the segment rolls before the repair.
 func TestDamage_RepairOfAClosedSegmentCorrectsItsProducers(t *testing.T) {
+	t.Parallel()
 	for name, edit := range map[string]func([]byte) []byte{
 		"sequence": flipInBatch(2, sequenceByte, 1), "zeros": zeroBatch(2),
 	} {
@@ -93,6 +94,7 @@ func TestDamage_RepairOfAClosedSegmentCorrectsItsProducers(t *testing.T) {
 }
 
 func TestDamage_AWrongRecordCountIsRepaired(t *testing.T) {
+	t.Parallel()
 	for name, edit := range map[string]func([]byte) []byte{
 		"count": flipInBatch(2, countByte, 2), "zeros": zeroBatch(2),
 	} {
@@ -115,6 +117,7 @@ func TestDamage_AWrongRecordCountIsRepaired(t *testing.T) {
 }
 
 func TestDamage_ARaisedBaseOffsetAtTheSourceIsNoGap(t *testing.T) {
+	t.Parallel()
 	for name, tc := range map[string]struct {
 		policy   string
 		records  int
@@ -149,6 +152,7 @@ func TestDamage_ARaisedBaseOffsetAtTheSourceIsNoGap(t *testing.T) {
 // The damage hides the start of an epoch, so the copy is accepted only below the high watermark. The follower
 // must learn that although its first fetch is answered while it is withdrawn.
 func TestDamage_AnIdleFollowerLearnsTheHighWatermark(t *testing.T) {
+	t.Parallel()
 	for _, cut := range []time.Duration{23 * time.Second, 26 * time.Second} {
 		Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
 			n := c.Node(2)
@@ -176,6 +180,7 @@ func TestDamage_AnIdleFollowerLearnsTheHighWatermark(t *testing.T) {
 
 // Node 3 copies a log with gaps, but never compacts it.
 func TestDamage_ABatchBeforeAGapIsRepairedAfterCompactionIsTurnedOff(t *testing.T) {
+	t.Parallel()
 	runCompacted(t, []int32{2, 3}, func(t *testing.T, c compactedTopic) {
 		n, producer := c.Node(3), c.Client(kgo.DisableIdempotentWrite())
 		n.Stop()
@@ -202,6 +207,7 @@ func TestDamage_ABatchBeforeAGapIsRepairedAfterCompactionIsTurnedOff(t *testing.
 }
 
 func TestDamage_AReplayPassesASegmentThatEndsWithinAHeader(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
 		n := c.Node(2)
 		c.CreateTopicOn("t", []int32{2}, "segment.ms=20000")

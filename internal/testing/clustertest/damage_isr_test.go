@@ -69,6 +69,7 @@ func wantIntactOnFollower(t *testing.T, c *Cluster) {
 }
 
 func TestDamage_IsRememberedAcrossARestart(t *testing.T) {
+	t.Parallel()
 	for name, stop := range map[string]func(*Cluster, *Node){
 		"stop":      func(_ *Cluster, n *Node) { n.Stop() },
 		"power cut": func(c *Cluster, n *Node) { c.PowerOff(LoseUnsynced, n) },
@@ -94,6 +95,7 @@ func TestDamage_IsRememberedAcrossARestart(t *testing.T) {
 
 // The partition is idle, so a follower that merely stopped fetching would stay in the ISR.
 func TestDamage_FollowerWithdrawsUntilItIsRepaired(t *testing.T) {
+	t.Parallel()
 	runOnControlPlanes(t, []string{oldKRaft, zooKeeperMode}, func(t *testing.T, c *Cluster) {
 		damageFollower(t, c)
 		reassignToFollower(t, c)
@@ -105,6 +107,7 @@ func TestDamage_FollowerWithdrawsUntilItIsRepaired(t *testing.T) {
 }
 
 func TestDamage_FollowerReturnsIfTheLeaderCannotRepairIt(t *testing.T) {
+	t.Parallel()
 	for name, loseRange := range map[string]func(*testing.T, *Cluster){
 		"damaged": func(t *testing.T, c *Cluster) { editSegment(t, c.Node(2), firstSegment, corruptText("second")) },
 		"deleted": func(t *testing.T, c *Cluster) {
@@ -135,6 +138,7 @@ func TestDamage_FollowerReturnsIfTheLeaderCannotRepairIt(t *testing.T) {
 
 // Without lost directories the leader cannot hand over by itself, so the manual says to restart it.
 func TestDamage_RestartOfADamagedLeaderUnblocksItsFollower(t *testing.T) {
+	t.Parallel()
 	runOnControlPlanes(t, []string{oldKRaft, zooKeeperMode}, func(t *testing.T, c *Cluster) {
 		c.Net.Partition("node2", "node3")
 		time.Sleep(time.Second) // until the parked fetch is over
@@ -152,6 +156,7 @@ func TestDamage_RestartOfADamagedLeaderUnblocksItsFollower(t *testing.T) {
 }
 
 func TestDamage_ALeaderInZooKeeperModeHandsOver(t *testing.T) {
+	t.Parallel()
 	runOnControlPlanes(t, []string{zooKeeperMode}, func(t *testing.T, c *Cluster) {
 		c.Net.Partition("node2", "node3")
 		time.Sleep(time.Second) // until the parked fetch is over

@@ -8,6 +8,7 @@ import (
 
 // One bit raises the base offset of a stopped replica's last batch.
 func TestDamage_ToTheLastBaseOffset(t *testing.T) {
+	t.Parallel()
 	for name, id := range map[string]int32{"leader": 2, "follower": 3} {
 		t.Run(name, func(t *testing.T) {
 			Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {

@@ -13,6 +13,7 @@ import (
 // marker and the header at offset 4 are damaged. Repairing the latter would replay the producers without the
 // marker, and the transaction would then count as open.
 func TestDamage_ALaterRepairDoesNotReopenATransaction(t *testing.T) {
+	t.Parallel()
 	config := Config{Controllers: 1, Brokers: 3, Properties: []string{"log.cleaner.backoff.ms=500"}}
 	Run(t, config, func(t *testing.T, cluster *Cluster) {
 		c, n := compactedTopic{cluster}, cluster.Node(3)
@@ -58,6 +59,7 @@ func TestDamage_ALaterRepairDoesNotReopenATransaction(t *testing.T) {
 
 // The snapshot at offset 2 lists a transaction as open, whose batch and marker compaction has since removed.
 func TestDamage_TheFirstBatchAfterAnOutdatedSnapshotIsRepaired(t *testing.T) {
+	t.Parallel()
 	config := Config{Controllers: 1, Brokers: 3, Properties: []string{
 		"log.cleaner.backoff.ms=500", "producer.id.expiration.ms=5000",
 		"producer.id.expiration.check.interval.ms=1000",

@@ -76,6 +76,7 @@ func editMarker(damage func(marker []byte)) func([]byte) []byte {
 // The start after a kill replays the damaged marker. While the intact replica is down, the producer aborts
 // its next transaction.
 func TestDamage_ADamagedCommitHidesNoRecord(t *testing.T) {
+	t.Parallel()
 	for _, policy := range []string{"compact", "delete"} {
 		for field, damage := range markerDamage {
 			t.Run(policy+"/"+field, func(t *testing.T) {
@@ -110,6 +111,7 @@ func pollOffsets(t *testing.T, consumer *kgo.Client, d time.Duration) (offsets [
 
 // The marker's damage is not known yet when the repair of an earlier batch replays the producers.
 func TestDamage_AReplayDoesNotJoinACommitToALaterAbort(t *testing.T) {
+	t.Parallel()
 	for field, damage := range markerDamage {
 		t.Run(field, func(t *testing.T) {
 			Run(t, Config{Controllers: 1, Brokers: 3}, func(t *testing.T, cluster *Cluster) {
@@ -132,6 +134,7 @@ func TestDamage_AReplayDoesNotJoinACommitToALaterAbort(t *testing.T) {
 // The repair of the marker cannot correct the abort, because the later hole lies within it. That hole has no
 // producer, so its own repair would not need a replay.
 func TestDamage_TheLastRepairCorrectsAnAbort(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 4}, func(t *testing.T, cluster *Cluster) {
 		c := compactedTopic{cluster}
 		txn := commitAcrossSegments(c, "min.insync.replicas=1")
@@ -159,6 +162,7 @@ func replayDamaged(t *testing.T, c compactedTopic, segment string, damage func([
 // The damaged marker shows the next transaction as open already, so that nobody would add the partition to it,
 // or it shows epochs that would fence the producer or its coordinator.
 func TestDamage_TheNextTransactionGetsItsMarker(t *testing.T) {
+	t.Parallel()
 	for field, at := range map[string]struct {
 		position int
 		bit      byte
@@ -189,6 +193,7 @@ func TestDamage_TheNextTransactionGetsItsMarker(t *testing.T) {
 
 // The damage turns the last batch's sequence into that of the next one, or opens a transaction.
 func TestDamage_AnIdempotentProducerLosesNoBatch(t *testing.T) {
+	t.Parallel()
 	for field, damage := range map[string]func([]byte) []byte{
 		"sequence": flipInBatch(2, sequenceByte, 1), "attributes": flipInBatch(0, attributesByte, 0x10),
 	} {
@@ -219,6 +224,7 @@ func TestDamage_AnIdempotentProducerLosesNoBatch(t *testing.T) {
 
 // The abort has no record here, so the replay after the repair finds no transaction for it.
 func TestDamage_AnEmptyAbortDoesNotKeepACommitHidden(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 4}, func(t *testing.T, cluster *Cluster) {
 		c := compactedTopic{cluster}
 		txn := commitAcrossSegments(c, "cleanup.policy=compact", "segment.ms=5000", "min.insync.replicas=1")
@@ -240,6 +246,7 @@ func TestDamage_AnEmptyAbortDoesNotKeepACommitHidden(t *testing.T) {
 
 // A batch without a producer, between the commit and the abort, is damaged on both replicas for good.
 func TestDamage_ALastingHoleDoesNotKeepACommitHidden(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 4}, func(t *testing.T, cluster *Cluster) {
 		c := compactedTopic{cluster}
 		txn, plain := commitAcrossSegments(c, "min.insync.replicas=1"), c.Producer(kgo.DisableIdempotentWrite())
@@ -258,6 +265,7 @@ func TestDamage_ALastingHoleDoesNotKeepACommitHidden(t *testing.T) {
 
 // A raised count must not make the hole, and with it the log, longer than any replica's log.
 func TestDamage_ACountInTheLastBatchOfALeader(t *testing.T) {
+	t.Parallel()
 	for field, position := range map[string]int{"lastOffsetDelta": 26, "count": 60} {
 		t.Run(field, func(t *testing.T) {
 			Run(t, Config{Controllers: 1, Brokers: 3}, func(t *testing.T, c *Cluster) {
@@ -284,6 +292,7 @@ func TestDamage_ACountInTheLastBatchOfALeader(t *testing.T) {
 // The abort is indexed without the transaction's first batch, whose producer id is damaged. The repair of that
 // batch cannot correct the entry while the next hole lies between the two.
 func TestDamage_TheLastRepairExtendsAnAbort(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 4}, func(t *testing.T, cluster *Cluster) {
 		c := compactedTopic{cluster}
 		c.CreateTopicOn("t", []int32{2, 3}, "min.insync.replicas=1")

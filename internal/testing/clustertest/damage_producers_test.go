@@ -23,6 +23,7 @@ func replayDeletedDamage(t *testing.T, c compactedTopic, offset int64, segment s
 }
 
 func TestDamage_ADeletedBatchHasNoDuplicate(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 3}, func(t *testing.T, cluster *Cluster) {
 		c := compactedTopic{cluster}
 		c.CreateTopicOn("t", []int32{2, 3, 4})
@@ -40,6 +41,7 @@ func TestDamage_ADeletedBatchHasNoDuplicate(t *testing.T) {
 }
 
 func TestDamage_ADeletedMarkerFencesNobody(t *testing.T) {
+	t.Parallel()
 	for field, position := range map[string]int{"producerEpoch": 52, "coordinatorEpoch": 76} {
 		t.Run(field, func(t *testing.T) {
 			Run(t, Config{Controllers: 1, Brokers: 4}, func(t *testing.T, cluster *Cluster) {
@@ -60,6 +62,7 @@ func TestDamage_ADeletedMarkerFencesNobody(t *testing.T) {
 
 // The producer first writes after the restart, so the hole cannot be why its transaction is refused.
 func TestDamage_AnUnaffectedProducerLearnsThatItIsFenced(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 4}, func(t *testing.T, cluster *Cluster) {
 		c := compactedTopic{cluster}
 		c.CreateTopicOn("t", []int32{2, 3}, "min.insync.replicas=1")
@@ -86,6 +89,7 @@ func TestDamage_AClearedDeletedMarkerReopensNothing(t *testing.T) { clearDeleted
 
 // The batch after the marker is not deleted. Its repair leaves a gap where the marker was.
 func TestDamage_ARepairAcrossTheLogStartReopensNothing(t *testing.T) {
+	t.Parallel()
 	for _, policy := range []string{"delete", "compact,delete"} {
 		t.Run(policy, func(t *testing.T) { clearDeletedMarker(t, 3, policy) })
 	}
@@ -123,6 +127,7 @@ func clearDeletedMarker(t *testing.T, logStart int64, policy string) {
 
 // One bit turns the deleted sequence 0 into 4, which then arrives before 3.
 func TestDamage_OnlyIntactDeletedBatchesAreRestored(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
 		n := c.Node(2)
 		c.CreateTopicOn("t", []int32{2})
@@ -146,6 +151,7 @@ func TestDamage_OnlyIntactDeletedBatchesAreRestored(t *testing.T) {
 
 // The log starts within the producer's first batch, whose sequence is damaged from 0 to 8.
 func TestDamage_ABatchAcrossTheLogStartHasNoDuplicate(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
 		n := c.Node(2)
 		c.CreateTopicOn("t", []int32{2})
@@ -167,6 +173,7 @@ func TestDamage_ABatchAcrossTheLogStartHasNoDuplicate(t *testing.T) {
 // A transaction has a record at 0 and its marker at 3, which the other replica has emptied. The log starts at 2,
 // inside a plain batch, so a copy of the offsets 1 to 3 has no gap at which a replay would close the transaction.
 func TestDamage_ACopyWithoutAGapAtTheLogStartReopensNothing(t *testing.T) {
+	t.Parallel()
 	config := Config{Controllers: 1, Brokers: 3, Properties: []string{"log.cleaner.backoff.ms=500"}}
 	Run(t, config, func(t *testing.T, cluster *Cluster) {
 		c := compactedTopic{cluster}

@@ -69,6 +69,7 @@ func compactOnlyOnNode2(cluster *Cluster) compactedTopic {
 
 // The source's own damage is not known yet, and only the log that is to be replaced can repair it.
 func TestDamage_AReplacementKeepsWhatItsSourceLacks(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, cluster *Cluster) {
 		c := compactOnlyOnNode2(cluster)
 		editSegment(t, c.Node(2), firstSegment, corruptText("value of a"))
@@ -83,6 +84,7 @@ func TestDamage_AReplacementKeepsWhatItsSourceLacks(t *testing.T) {
 }
 
 func TestDamage_ReplicasThatBothNeedANewLogRepairEachOther(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, cluster *Cluster) {
 		c := compactOnlyOnNode2(cluster)
 		editSegment(t, c.Node(2), firstSegment, corruptText("value of a"))
@@ -105,6 +107,7 @@ func TestDamage_ReplicasThatBothNeedANewLogRepairEachOther(t *testing.T) {
 }
 
 func TestDamage_ALogThatCannotBeOpenedIsCopiedAgain(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		fillTwoReplicas(c)
 		n := c.Node(3)
@@ -118,6 +121,7 @@ func TestDamage_ALogThatCannotBeOpenedIsCopiedAgain(t *testing.T) {
 }
 
 func TestDamage_ASegmentThatIsShortenedWhileInUseIsCopiedAgain(t *testing.T) {
+	t.Parallel()
 	runWithTwoReplicas(t, func(t *testing.T, c *Cluster) {
 		editSegment(t, c.Node(3), firstSegment, func(b []byte) []byte { return b[:len(b)/2] })
 		awaitLogged(c, c.Node(3), logReplaced)
@@ -126,6 +130,7 @@ func TestDamage_ASegmentThatIsShortenedWhileInUseIsCopiedAgain(t *testing.T) {
 }
 
 func TestDamage_ALeaderWhoseEpochStopsAFollowerIsCopiedAgain(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 3}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3, 4})
 		c.Node(4).Stop()
@@ -142,6 +147,7 @@ func TestDamage_ALeaderWhoseEpochStopsAFollowerIsCopiedAgain(t *testing.T) {
 
 // After a clean stop, a log is opened without reading its segments.
 func TestDamage_ALogThatCannotBeLoadedIsCopiedAgain(t *testing.T) {
+	t.Parallel()
 	for name, id := range map[string]int32{"leader": 2, "follower": 3} {
 		t.Run(name, func(t *testing.T) {
 			runInMode(t, modeELR, func(t *testing.T, c *Cluster) {

@@ -52,6 +52,7 @@ func applyDefaultRetention(c *Cluster) {
 }
 
 func TestDamage_DoesNotMakeASegmentLookOlder(t *testing.T) {
+	t.Parallel()
 	for name, edit := range map[string]func([]byte) []byte{
 		"length":           func(b []byte) []byte { fromBatch(b, 1)[9] ^= 1; return b },
 		"magic":            func(b []byte) []byte { fromBatch(b, 1)[16] ^= 4; return b },
@@ -80,6 +81,7 @@ func TestDamage_DoesNotMakeASegmentLookOlder(t *testing.T) {
 
 // After a kill, the time index lacks the newest batch.
 func TestDamage_RetentionKeepsARecentBatchUntilItsRepair(t *testing.T) {
+	t.Parallel()
 	for name, edit := range map[string]func([]byte) []byte{
 		"zeroed":            func(b []byte) []byte { clear(fromBatch(b, 1)); return b },
 		"timestamp raised":  func(b []byte) []byte { fromBatch(b, 1)[36] ^= 1; return b },
@@ -103,6 +105,7 @@ func TestDamage_RetentionKeepsARecentBatchUntilItsRepair(t *testing.T) {
 }
 
 func TestDamage_RetentionKeepsIntactRecordsThatAreDatedAhead(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{1}, "retention.ms=600000")
 		for _, value := range []string{"first", "second"} {
@@ -119,6 +122,7 @@ func TestDamage_RetentionKeepsIntactRecordsThatAreDatedAhead(t *testing.T) {
 }
 
 func TestDamage_RetentionDeletesAnUnreadableSegment(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{1}, "retention.ms=-1")
 		produceDaysOld(c, 20, 20, 20, 10, 0)

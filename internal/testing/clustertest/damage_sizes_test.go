@@ -26,6 +26,7 @@ func wantServedBy(t *testing.T, c *Cluster, n *Node, want []string) {
 // The repair of the first batch replays the headers after it. One has a length that ends within the last
 // batch of its segment, which begins a transaction.
 func TestDamage_ARaisedLengthHidesNoTransaction(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 3}, func(t *testing.T, c *Cluster) {
 		n := c.Node(2)
 		c.CreateTopicOn("t", []int32{2, 3}, "segment.ms=20000")
@@ -58,6 +59,7 @@ func TestDamage_ARaisedLengthHidesNoTransaction(t *testing.T) {
 // Node 2's hole is smaller than what it held, because its file was shortened. A raised base offset hides
 // batches on node 3. Node 4 is intact.
 func TestDamage_AShortenedSegmentGetsNoIncompleteCopy(t *testing.T) {
+	t.Parallel()
 	for name, damage := range map[string]struct {
 		cutIn  int // the batch in which node 2's file ends
 		source func([]byte) []byte
@@ -108,6 +110,7 @@ func legacyMessages(c *Cluster) [][]byte {
 }
 
 func TestDamage_LegacyMessagesAreRepaired(t *testing.T) {
+	t.Parallel()
 	for damaged := range 4 {
 		t.Run(fmt.Sprint(damaged), func(t *testing.T) {
 			Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
@@ -137,6 +140,7 @@ func TestDamage_LegacyMessagesAreRepaired(t *testing.T) {
 }
 
 func TestDamage_AShortenedSegmentOfLegacyMessagesIsRepaired(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3}, "retention.ms=-1", "segment.ms=20000")
 		c.Produce("t", 0, slices.Repeat([]string{"x"}, 10)...)
@@ -162,6 +166,7 @@ func TestDamage_AShortenedSegmentOfLegacyMessagesIsRepaired(t *testing.T) {
 
 // Node 3 has not compacted yet. The copy of its first hole is empty.
 func TestDamage_AMarkerIsRepairedBehindACompactedHole(t *testing.T) {
+	t.Parallel()
 	cfg := Config{Controllers: 1, Brokers: 3, Properties: []string{"log.cleaner.backoff.ms=500"}}
 	Run(t, cfg, func(t *testing.T, cluster *Cluster) {
 		c := compactedTopic{cluster}
@@ -202,6 +207,7 @@ func TestDamage_AMarkerIsRepairedBehindACompactedHole(t *testing.T) {
 
 // The replay after the kill does not see the transaction, and its marker cannot arrive before the repair.
 func TestDamage_AnOpenTransactionOfACompactedTopicIsRepaired(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 3}, func(t *testing.T, cluster *Cluster) {
 		c, n := compactedTopic{cluster}, cluster.Node(2)
 		c.CreateTopicOn("t", []int32{3, 2}, "cleanup.policy=compact")

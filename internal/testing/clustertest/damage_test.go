@@ -48,6 +48,7 @@ func awaitReadError(n *Node, want kerr.Code) {
 
 // The brokers cannot reach each other, so the repair has to wait. An idle follower does not lag meanwhile.
 func TestDamage_ReplicaLeavesTheISRUntilItIsRepaired(t *testing.T) {
+	t.Parallel()
 	for name, damaged := range map[string]int32{"leader": 2, "follower": 3} {
 		t.Run(name, func(t *testing.T) {
 			runWithTwoReplicas(t, func(t *testing.T, c *Cluster) {
@@ -70,6 +71,7 @@ func TestDamage_ReplicaLeavesTheISRUntilItIsRepaired(t *testing.T) {
 }
 
 func TestDamage_DifferentRangesOnAllReplicasLoseNothing(t *testing.T) {
+	t.Parallel()
 	runWithTwoReplicas(t, func(t *testing.T, c *Cluster) {
 		c.Net.Partition("node2", "node3")
 		editSegment(t, c.Node(2), firstSegment, corruptText("first"))
@@ -81,6 +83,7 @@ func TestDamage_DifferentRangesOnAllReplicasLoseNothing(t *testing.T) {
 }
 
 func TestDamage_SameRangeOnAllReplicasDoesNotStopWrites(t *testing.T) {
+	t.Parallel()
 	runWithTwoReplicas(t, func(t *testing.T, c *Cluster) {
 		for _, n := range c.Nodes[1:] {
 			editSegment(t, n, firstSegment, corruptText("second"))
@@ -96,6 +99,7 @@ func TestDamage_SameRangeOnAllReplicasDoesNotStopWrites(t *testing.T) {
 }
 
 func TestDamage_LastReplicaLeadsAndConsumersRetry(t *testing.T) {
+	t.Parallel()
 	runWithTwoReplicas(t, func(t *testing.T, c *Cluster) {
 		c.Net.Partition("node2", "node3")
 		editSegment(t, c.Node(3), firstSegment, corruptText("third"))
@@ -112,6 +116,7 @@ func TestDamage_LastReplicaLeadsAndConsumersRetry(t *testing.T) {
 
 // The follower has the first damaged range, but cannot get past the second one and so never rejoins.
 func TestDamage_RepairFromAReplicaThatIsOutOfSync(t *testing.T) {
+	t.Parallel()
 	runWithTwoReplicas(t, func(t *testing.T, c *Cluster) {
 		c.Node(3).Stop()
 		for _, v := range []string{"fourth", "fifth"} {
@@ -134,6 +139,7 @@ func TestDamage_RepairFromAReplicaThatIsOutOfSync(t *testing.T) {
 
 // No follower can copy the batch, so nothing after it could ever be committed.
 func TestDamage_LeaderWithAnUnreplicatedBatchHandsOver(t *testing.T) {
+	t.Parallel()
 	runWithTwoReplicas(t, func(t *testing.T, c *Cluster) {
 		c.Net.Partition("node2", "node3")
 		time.Sleep(time.Second) // until the parked fetch is over
@@ -148,6 +154,7 @@ func TestDamage_LeaderWithAnUnreplicatedBatchHandsOver(t *testing.T) {
 
 // Broker 4 is cut off, so it lags on many partitions. Those must not delay the check for broker 3.
 func TestDamage_HandOverIsNotDelayedByAFollowerThatIsCutOff(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 3}, func(t *testing.T, c *Cluster) {
 		var records []*kgo.Record
 		for i := range 400 {
@@ -171,6 +178,7 @@ func TestDamage_HandOverIsNotDelayedByAFollowerThatIsCutOff(t *testing.T) {
 }
 
 func TestDamage_RemovedFolderIsFetchedAgain(t *testing.T) {
+	t.Parallel()
 	runWithTwoReplicas(t, func(t *testing.T, c *Cluster) {
 		c.Net.Partition("node2", "node3")
 		editSegment(t, c.Node(3), firstSegment, corruptText("second"))
@@ -184,6 +192,7 @@ func TestDamage_RemovedFolderIsFetchedAgain(t *testing.T) {
 }
 
 func TestDamage_CoordinatorWaitsForAReplicaThatIsDown(t *testing.T) {
+	t.Parallel()
 	for name, tc := range map[string]struct {
 		whileDown func(*Node)
 		want      int64

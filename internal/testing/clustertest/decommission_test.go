@@ -16,6 +16,7 @@ import (
 
 // Broker 3 runs all the time. One request to it fails, in the round that is to cordon it.
 func TestDecommissionCordonsABrokerThatMissedOneRequest(t *testing.T) {
+	t.Parallel()
 	for name, lose := range map[string]bool{"control": false, "lost": true} {
 		t.Run(name, func(t *testing.T) {
 			Run(t, withBalancer(Config{Combined: 1, Brokers: 2}), func(t *testing.T, c *Cluster) {
@@ -44,6 +45,7 @@ func TestDecommissionCordonsABrokerThatMissedOneRequest(t *testing.T) {
 
 // Broker 3 is restarting when the command begins, and runs for the rest of it.
 func TestDecommissionCordonsABrokerThatReturns(t *testing.T) {
+	t.Parallel()
 	Run(t, withBalancer(Config{Combined: 1, Brokers: 2}), func(t *testing.T, c *Cluster) {
 		c.createLarge("t", 1, 3)
 		c.CreateTopicOn("single", []int32{1}, "retention.ms=-1")
@@ -61,6 +63,7 @@ func TestDecommissionCordonsABrokerThatReturns(t *testing.T) {
 }
 
 func TestAStrayLogDoesNotStopADecommissionInZooKeeperMode(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{ZooKeepers: 1, Brokers: 3}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("gone", []int32{1, 3})
 		c.Produce("gone", 0, "a")
@@ -76,6 +79,7 @@ func TestAStrayLogDoesNotStopADecommissionInZooKeeperMode(t *testing.T) {
 }
 
 func TestADryRunOfADecommissionNamesItsHazards(t *testing.T) {
+	t.Parallel()
 	risky := []string{"min.insync.replicas=2", "unclean.leader.election.enable=true"}
 	Run(t, Config{Combined: 1, Brokers: 1, Properties: risky}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2})

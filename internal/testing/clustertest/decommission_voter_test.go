@@ -3,6 +3,7 @@ package clustertest
 import "testing"
 
 func TestDecommissionRemovesAVoterThatHasJoinedAgain(t *testing.T) {
+	t.Parallel()
 	config := Config{Combined: 4, Dynamic: true, Properties: []string{"controller.quorum.auto.join.enable=true"}}
 	Run(t, config, func(t *testing.T, c *Cluster) {
 		run := c.startBalancing("decommission 4")

@@ -26,6 +26,7 @@ func awaitExitAfterEIO(t *testing.T, n *Node) {
 }
 
 func TestDiskError_ReplicaWithRemovedFilesIsCopiedAgain(t *testing.T) {
+	t.Parallel()
 	for name, removal := range map[string]struct {
 		node int32
 		path string
@@ -47,6 +48,7 @@ func TestDiskError_ReplicaWithRemovedFilesIsCopiedAgain(t *testing.T) {
 }
 
 func TestDiskError_UnreadableSectorCostsOnlyItsReplica(t *testing.T) {
+	t.Parallel()
 	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
 		idleTopic(c)
 		c.CreateTopicOn("other", []int32{3})
@@ -62,6 +64,7 @@ func TestDiskError_UnreadableSectorCostsOnlyItsReplica(t *testing.T) {
 }
 
 func TestDiskError_LogStaysWithoutABetterCopyOrALastingError(t *testing.T) {
+	t.Parallel()
 	for name, lasting := range map[string]bool{"on all replicas": true, "once": false} {
 		t.Run(name, func(t *testing.T) {
 			runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
@@ -84,6 +87,7 @@ func TestDiskError_LogStaysWithoutABetterCopyOrALastingError(t *testing.T) {
 }
 
 func TestDiskError_SyncIsRetriedAfterALackOfDescriptors(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 1, Properties: []string{syncEveryRecord}}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2}, "segment.ms=1000")
 		c.Produce("t", 0, "a")
@@ -102,6 +106,7 @@ func TestDiskError_SyncIsRetriedAfterALackOfDescriptors(t *testing.T) {
 }
 
 func TestDiskError_NodeWithoutAUsableDirectoryExits(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		idleTopic(c)
 		c.Node(3).Faults().Fail(vfs.OpSync, firstSegmentOfT, 1, vfs.Fault{Err: syscall.EIO})
@@ -114,6 +119,7 @@ func TestDiskError_NodeWithoutAUsableDirectoryExits(t *testing.T) {
 }
 
 func TestDiskError_UnreadableEpochFileOnTheLeader(t *testing.T) {
+	t.Parallel()
 	config := Config{Controllers: 1, Brokers: 2}
 	Run(t, config, func(t *testing.T, c *Cluster) {
 		idleTopic(c)
@@ -137,6 +143,7 @@ func startWithBadSector(c *Cluster, n *Node, path string) {
 }
 
 func TestDiskError_CopiesDoNotFillTheDisk(t *testing.T) {
+	t.Parallel()
 	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
 		topics := []string{"t", "u", "v", "w"}
 		for _, topic := range topics {
@@ -163,6 +170,7 @@ func TestDiskError_CopiesDoNotFillTheDisk(t *testing.T) {
 }
 
 func TestDiskError_ReplicasThatLackDifferentSegments(t *testing.T) {
+	t.Parallel()
 	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3}, "segment.ms=1000")
 		for _, v := range []string{"a", "b", "c", "d"} {
@@ -178,6 +186,7 @@ func TestDiskError_ReplicasThatLackDifferentSegments(t *testing.T) {
 }
 
 func TestDiskError_LeaderWithoutRoomForACopyHandsOver(t *testing.T) {
+	t.Parallel()
 	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3}, "segment.ms=1000")
 		large := incompressible(900_000)
@@ -196,6 +205,7 @@ func TestDiskError_LeaderWithoutRoomForACopyHandsOver(t *testing.T) {
 }
 
 func TestDiskError_ConsumersRetryAtAnEmptiedSegment(t *testing.T) {
+	t.Parallel()
 	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
 		fillSegments(c)
 		c.must(vfs.WriteInPlace(c.Node(2).Disk, firstSegmentOfT, nil, false))

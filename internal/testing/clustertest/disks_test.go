@@ -54,6 +54,7 @@ func awaitAllReplicasHold(t *testing.T, c *Cluster, values []string) {
 }
 
 func TestDisk_ReplicasRepairEachOther(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 3}, func(t *testing.T, c *Cluster) {
 		values := fillReplicas(c)
 		editSegment(t, c.Node(1), firstSegment, corruptText("value-1"))
@@ -64,6 +65,7 @@ func TestDisk_ReplicasRepairEachOther(t *testing.T) {
 }
 
 func TestDisk_StuckFollowerRevealsDamage(t *testing.T) {
+	t.Parallel()
 	config := Config{Combined: 3, Properties: []string{"kalda.log.scrub.bytes.per.second=0"}}
 	Run(t, config, func(t *testing.T, c *Cluster) {
 		values := fillReplicas(c)
@@ -76,6 +78,7 @@ func TestDisk_StuckFollowerRevealsDamage(t *testing.T) {
 
 // A follower stops before the batch that precedes an unreadable header, so the damage is not at its offset.
 func TestDisk_StuckFollowerRevealsDamageAfterItsOffset(t *testing.T) {
+	t.Parallel()
 	config := Config{Combined: 3, Properties: []string{"kalda.log.scrub.bytes.per.second=0"}}
 	Run(t, config, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{1, 2, 3}, "min.insync.replicas=2")
@@ -99,6 +102,7 @@ func TestDisk_StuckFollowerRevealsDamageAfterItsOffset(t *testing.T) {
 
 // A coordinator waits for the repair. Skipping the batch would take a commit back.
 func TestDisk_DamagedCommitSurvives(t *testing.T) {
+	t.Parallel()
 	config := Config{Combined: 3, Properties: []string{
 		"kalda.log.scrub.bytes.per.second=0", "offsets.topic.num.partitions=1", "offsets.topic.replication.factor=3",
 	}}
@@ -124,6 +128,7 @@ func TestDisk_DamagedCommitSurvives(t *testing.T) {
 
 // A replica that lost records after a clean stop must not be elected from the ELR.
 func TestDisk_ShortenedReplicaIsNotEligible(t *testing.T) {
+	t.Parallel()
 	for name, edit := range map[string]func([]byte) []byte{
 		"removed":   nil,
 		"emptied":   func([]byte) []byte { return nil },
@@ -156,6 +161,7 @@ func TestDisk_ShortenedReplicaIsNotEligible(t *testing.T) {
 }
 
 func TestDisk_FullOrFailedLeaderHandsOver(t *testing.T) {
+	t.Parallel()
 	for _, errno := range []syscall.Errno{syscall.ENOSPC, syscall.EIO} {
 		t.Run(errno.Error(), func(t *testing.T) {
 			Run(t, Config{Combined: 3}, func(t *testing.T, c *Cluster) {
@@ -177,6 +183,7 @@ func TestDisk_FullOrFailedLeaderHandsOver(t *testing.T) {
 }
 
 func TestDisk_BrokerRefetchesDamagedMetadata(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2})
 		c.Produce("t", 0, "a")
@@ -191,6 +198,7 @@ func TestDisk_BrokerRefetchesDamagedMetadata(t *testing.T) {
 
 // Whichever read of a fetch fails, the consumer gets an error that it retries, never bytes that look corrupt.
 func TestDisk_FailedReadIsRetriable(t *testing.T) {
+	t.Parallel()
 	for nth, failed := 1, true; failed && !t.Failed(); nth++ {
 		Run(t, Config{Combined: 3}, func(t *testing.T, c *Cluster) {
 			values, n := fillReplicas(c), c.Node(1)
@@ -213,6 +221,7 @@ func TestDisk_FailedReadIsRetriable(t *testing.T) {
 
 // This runs on the real clock: the virtual one stands still while a goroutine waits for a mutex.
 func TestDisk_StalledLeaderHandsOver(t *testing.T) {
+	t.Parallel()
 	c := New(t, Config{Combined: 3, Properties: []string{
 		"broker.heartbeat.interval.ms=100", "broker.session.timeout.ms=1000", "controller.quorum.fetch.timeout.ms=1000",
 	}})
@@ -227,6 +236,7 @@ func TestDisk_StalledLeaderHandsOver(t *testing.T) {
 
 // Node 2 is the last candidate of a partition whose log it could never create.
 func TestDisk_TopicCreatedOnAFailedDiskDoesNotPreventAStart(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2})
 		c.Produce("t", 0, "a")

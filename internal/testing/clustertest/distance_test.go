@@ -53,6 +53,7 @@ func writeSteadily(t *testing.T, c *Cluster, records int) []time.Duration {
 }
 
 func TestDistance_AWriteUnderLoadTakesOneRoundTrip(t *testing.T) {
+	t.Parallel()
 	for _, durability := range []string{"flush.messages=1000000", "flush.messages=1"} {
 		runDistant(t, []string{"replica.lag.time.max.ms=2000"}, func(t *testing.T, c *Cluster, ids []int32) {
 			c.CreateTopicOn("t", ids, "min.insync.replicas=3", durability)
@@ -68,6 +69,7 @@ func TestDistance_AWriteUnderLoadTakesOneRoundTrip(t *testing.T) {
 
 // The responses that arrive during one sync share the next.
 func TestDistance_FetchesDoNotQueueBehindSlowSyncs(t *testing.T) {
+	t.Parallel()
 	const syncTime = 600 * time.Millisecond
 	runDistant(t, nil, func(t *testing.T, c *Cluster, ids []int32) {
 		c.CreateTopicOn("t", ids, "min.insync.replicas=3", "flush.messages=1")
@@ -83,6 +85,7 @@ func TestDistance_FetchesDoNotQueueBehindSlowSyncs(t *testing.T) {
 
 // Each answer ends within a batch or at the end of a segment.
 func TestDistance_ARefillDoesNotWaitForEachFetch(t *testing.T) {
+	t.Parallel()
 	const batches = 200
 	runDistant(t, []string{"replica.fetch.max.bytes=12000"}, func(t *testing.T, c *Cluster, ids []int32) {
 		c.CreateTopicOn("t", ids[:2], "min.insync.replicas=1", "segment.bytes=1048576")

@@ -62,6 +62,7 @@ func flipBitOfXInJournal(c *Cluster, disk *vfs.Mem) {
 
 // Node 4 has synced the committed x. After a power loss and one further fault, x resembles a torn append.
 func TestCatchUp_SyncedBatchThatLooksUnwrittenNeedsAnOperator(t *testing.T) {
+	t.Parallel()
 	const page, large = 4096, 40960 // A batch that ends at large bypasses the journal.
 	zeroFrom := func(pos int) func([]byte) []byte {
 		return func(log []byte) []byte { clear(log[pos:]); return log }

@@ -64,6 +64,7 @@ func powerLossBefore(n *Node, file string, run func()) (after *vfs.Mem) {
 }
 
 func TestCatchUp_SyncedLeaderNeedsNoOperatorAfterAPowerLoss(t *testing.T) {
+	t.Parallel()
 	for name, cutPower := range map[string]func(*Cluster, *Node) *vfs.Mem{
 		"while it runs": func(_ *Cluster, n *Node) *vfs.Mem {
 			n.Kill()
@@ -92,6 +93,7 @@ func TestCatchUp_SyncedLeaderNeedsNoOperatorAfterAPowerLoss(t *testing.T) {
 }
 
 func TestCatchUp_SyncThatIsTurnedOnAfterAPowerLossProvesNothing(t *testing.T) {
+	t.Parallel()
 	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
 		last := twoUncommittedTails(t, c)
 		last.Kill()
@@ -102,6 +104,7 @@ func TestCatchUp_SyncThatIsTurnedOnAfterAPowerLossProvesNothing(t *testing.T) {
 }
 
 func TestCatchUp_SyncedLeaderRemembersALossWhenItRetriesToOpenItsLog(t *testing.T) {
+	t.Parallel()
 	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
 		restartBrokersWith(c, syncEveryRecord)
 		last := twoUncommittedTails(t, c)
@@ -119,6 +122,7 @@ func TestCatchUp_SyncedLeaderRemembersALossWhenItRetriesToOpenItsLog(t *testing.
 
 // Node 4 loses the committed x to a second fault, so it must not follow the later epoch of y.
 func TestCatchUp_SyncedLeaderWithSignsOfALossWaitsForAnOperator(t *testing.T) {
+	t.Parallel()
 	for name, damage := range map[string]func(*Cluster, *vfs.Mem){
 		"flipped byte": func(c *Cluster, disk *vfs.Mem) {
 			b, err := vfs.ReadFile(disk, firstSegmentOfT)
@@ -156,6 +160,7 @@ func TestCatchUp_SyncedLeaderWithSignsOfALossWaitsForAnOperator(t *testing.T) {
 }
 
 func TestCatchUp_SyncedLeaderNeedsNoOperatorAfterAKillThatToreAWrite(t *testing.T) {
+	t.Parallel()
 	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
 		restartBrokersWith(c, syncEveryRecord)
 		last := twoUncommittedTails(t, c)
@@ -171,6 +176,7 @@ func TestCatchUp_SyncedLeaderNeedsNoOperatorAfterAKillThatToreAWrite(t *testing.
 }
 
 func TestStart_LogsThatEveryRecordIsSynced(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
 		const message = "syncing every record"
 		if strings.Contains(c.Node(2).Log(), message) {

@@ -75,6 +75,7 @@ func wantLog(t *testing.T, c *Cluster, values ...string) {
 }
 
 func TestDoubt_PowerLossOutlastsRestartsAndAnyWait(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		leader := c.Node(2)
 		leader.Disk = commitTwoAndKillAll(c).AfterPowerLoss(KeepUnsynced)
@@ -95,6 +96,7 @@ func TestDoubt_PowerLossOutlastsRestartsAndAnyWait(t *testing.T) {
 
 // The inspection reads the topic id first. The later reads assign the doubt and open the log.
 func TestDoubt_BriefLackOfDescriptorsDoesNotMakeALeaderWait(t *testing.T) {
+	t.Parallel()
 	for _, nth := range []int{2, 3} {
 		t.Run(fmt.Sprint("read ", nth), func(t *testing.T) {
 			Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
@@ -114,6 +116,7 @@ func TestDoubt_BriefLackOfDescriptorsDoesNotMakeALeaderWait(t *testing.T) {
 }
 
 func TestDoubt_NewDiskCopiesTheWholeLog(t *testing.T) {
+	t.Parallel()
 	for _, mode := range []string{modeELR, modeNoELR} {
 		runInMode(t, mode, func(t *testing.T, c *Cluster) {
 			commitTwoAndKillAll(c)
@@ -128,6 +131,7 @@ func TestDoubt_NewDiskCopiesTheWholeLog(t *testing.T) {
 }
 
 func TestDoubt_OldCopyWithoutATraceCatchesUpWithLiveReplicas(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3, 4})
 		c.Produce("t", 0, "a")
@@ -150,6 +154,7 @@ func TestDoubt_OldCopyWithoutATraceCatchesUpWithLiveReplicas(t *testing.T) {
 // The restored disk has a folder of the replica's name, but of a topic that was deleted since.
 // In ZooKeeper mode such a replica stays offline.
 func TestDoubt_FolderOfAnOlderTopicCountsAsMissing(t *testing.T) {
+	t.Parallel()
 	runInMode(t, modeNoELR, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3, 4})
 		c.Produce("t", 0, "old")
@@ -173,6 +178,7 @@ func TestDoubt_FolderOfAnOlderTopicCountsAsMissing(t *testing.T) {
 
 // The controller dies with both replicas, and its successor finds them both restarted.
 func TestDoubt_MissingFolderInZooKeeperMode(t *testing.T) {
+	t.Parallel()
 	runInMode(t, modeZooKeeper, func(t *testing.T, c *Cluster) {
 		for _, n := range c.Nodes[1:3] {
 			n.Stop()
@@ -196,6 +202,7 @@ func TestDoubt_MissingFolderInZooKeeperMode(t *testing.T) {
 }
 
 func TestDoubt_OperatorEndsTheWaitForADeadReplica(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		c.Node(2).Disk = commitTwoAndKillAll(c).AfterPowerLoss(KeepUnsynced)
 		time.Sleep(20 * time.Second)
@@ -218,6 +225,7 @@ func TestDoubt_OperatorEndsTheWaitForADeadReplica(t *testing.T) {
 }
 
 func TestDoubt_EndsWhenTheReplicaHasCaughtUp(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3})
 		c.Produce("t", 0, "a")
@@ -275,6 +283,7 @@ func figureEightWith(t *testing.T, c *Cluster, prepare func() []string) {
 }
 
 func TestCatchUp_KeepsCommittedRecordsAgainstALaterEpoch(t *testing.T) {
+	t.Parallel()
 	for _, mode := range []string{modeELR, modeNoELR} {
 		runInMode(t, mode, func(t *testing.T, c *Cluster) {
 			figureEight(t, c)
@@ -286,6 +295,7 @@ func TestCatchUp_KeepsCommittedRecordsAgainstALaterEpoch(t *testing.T) {
 }
 
 func TestCatchUp_WaitsForAnOperatorWhereNobodyCanKnow(t *testing.T) {
+	t.Parallel()
 	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
 		figureEight(t, c)
 		c.Node(4).Wipe()
@@ -299,6 +309,7 @@ func TestCatchUp_WaitsForAnOperatorWhereNobodyCanKnow(t *testing.T) {
 
 // In ZooKeeper mode nothing opens or removes the folder of a replica that was moved while its broker was down.
 func TestDoubt_LeftoverFolderDoesNotMakeEveryStopAPowerLoss(t *testing.T) {
+	t.Parallel()
 	for _, folder := range []string{"moved-0", "moved-0.0123456789abcdef0123456789abcdef-future"} {
 		runInMode(t, modeZooKeeper, func(t *testing.T, c *Cluster) {
 			n := c.Node(2)

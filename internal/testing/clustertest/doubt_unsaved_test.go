@@ -18,6 +18,7 @@ func launchWithoutRoomForDoubts(c *Cluster, n *Node, nth int) {
 
 // Opening the log would record the boot id, after which the power loss would look like a kill.
 func TestDoubt_LogsStayClosedUntilTheDoubtIsSaved(t *testing.T) {
+	t.Parallel()
 	for _, killed := range []bool{false, true} {
 		runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
 			figureEight(t, c)
@@ -54,6 +55,7 @@ func leaveOnlyAShortFutureLog(c *Cluster) *Node {
 
 // Promoting the future log would hide that the log's folder was missing.
 func TestDoubt_FutureLogIsPromotedOnlyOnceTheDoubtIsSaved(t *testing.T) {
+	t.Parallel()
 	for _, killed := range []bool{false, true} {
 		runInMode(t, modeNoELR, func(t *testing.T, c *Cluster) {
 			restartBrokersWith(c, syncEveryRecord)
@@ -73,6 +75,7 @@ func TestDoubt_FutureLogIsPromotedOnlyOnceTheDoubtIsSaved(t *testing.T) {
 }
 
 func TestMove_PromotionOfAnAbandonedFutureLogIsRetried(t *testing.T) {
+	t.Parallel()
 	runInMode(t, modeNoELR, func(t *testing.T, c *Cluster) {
 		restartBrokersWith(c, syncEveryRecord)
 		n := leaveOnlyAShortFutureLog(c)

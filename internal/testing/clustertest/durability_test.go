@@ -23,6 +23,7 @@ func stallSyncs(t *testing.T, n *Node) (resume func()) {
 }
 
 func TestDurability_NothingIsAcknowledgedOrReadBeforeItIsSynced(t *testing.T) {
+	t.Parallel()
 	for name, stalledNode := range map[string]int32{"leader": 2, "follower": 3} {
 		t.Run(name, func(t *testing.T) {
 			Run(t, syncedBrokers, func(t *testing.T, c *Cluster) {
@@ -59,6 +60,7 @@ func TestDurability_NothingIsAcknowledgedOrReadBeforeItIsSynced(t *testing.T) {
 }
 
 func TestDurability_FailedSyncIsNotAcknowledged(t *testing.T) {
+	t.Parallel()
 	for _, acks := range []int16{1, -1} {
 		Run(t, syncedBrokers, func(t *testing.T, c *Cluster) {
 			c.CreateTopicOn("t", []int32{2, 3})
@@ -77,6 +79,7 @@ func TestDurability_FailedSyncIsNotAcknowledged(t *testing.T) {
 
 // A single replica shows that acks=1 waits for the sync, and that the journal alone restores the records.
 func TestDurability_SingleReplicaSurvivesAPowerLoss(t *testing.T) {
+	t.Parallel()
 	Run(t, syncedBrokers, func(t *testing.T, c *Cluster) {
 		n := c.Node(2)
 		c.CreateTopicOn("t", []int32{2}, "flush.messages=1000") // The broker's setting takes precedence.
@@ -93,6 +96,7 @@ func TestDurability_SingleReplicaSurvivesAPowerLoss(t *testing.T) {
 }
 
 func TestDurability_DeleteRecordsIsRetriedUntilARestartedLeaderHasSynced(t *testing.T) {
+	t.Parallel()
 	Run(t, syncedBrokers, func(t *testing.T, c *Cluster) {
 		n := c.Node(2)
 		c.CreateTopicOn("t", []int32{2})
@@ -121,6 +125,7 @@ func TestDurability_DeleteRecordsIsRetriedUntilARestartedLeaderHasSynced(t *test
 }
 
 func TestDurability_AFollowersFirstSyncStallsNoOtherTopic(t *testing.T) {
+	t.Parallel()
 	Run(t, syncedBrokers, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3})
 		c.CreateTopicOn("other", []int32{2, 3})

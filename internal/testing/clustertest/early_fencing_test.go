@@ -7,6 +7,7 @@ import (
 )
 
 func TestABrokerThatRefusesConnectionsAndSendsHeartbeatsIsNotFenced(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 3, Brokers: 2}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{4, 5})
 		for _, n := range c.Except(c.Node(4)) {
@@ -23,6 +24,7 @@ func TestABrokerThatRefusesConnectionsAndSendsHeartbeatsIsNotFenced(t *testing.T
 
 // For an instant, a live broker whose connections are all cut looks exactly like a dead one.
 func TestEarlyFencingNeverCausesAnUncleanElection(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3}, "unclean.leader.election.enable=true")
 		c.Produce("t", 0, "first")

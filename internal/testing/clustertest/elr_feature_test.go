@@ -20,6 +20,7 @@ func setELRFeature(t *testing.T, c *Cluster, enabled bool) {
 }
 
 func TestELR_AnOutdatedMemberIsDroppedWhenTheFeatureReturns(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 4}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3, 4}, "min.insync.replicas=2")
 		c.Produce("t", 0, "a")
@@ -38,6 +39,7 @@ func TestELR_AnOutdatedMemberIsDroppedWhenTheFeatureReturns(t *testing.T) {
 }
 
 func TestELR_AnOutdatedLastLeaderIsDroppedWhenTheFeatureReturns(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 4}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3})
 		c.Produce("t", 0, "a")
@@ -60,6 +62,7 @@ func TestELR_AnOutdatedLastLeaderIsDroppedWhenTheFeatureReturns(t *testing.T) {
 }
 
 func TestELR_TheLastLeaderReturnsAfterTheFeatureChangedDuringAnOutage(t *testing.T) {
+	t.Parallel()
 	for name, enabledBefore := range map[string]bool{"enabled": false, "disabled and enabled": true} {
 		t.Run(name, func(t *testing.T) {
 			Run(t, Config{Controllers: 1, Brokers: 4}, func(t *testing.T, c *Cluster) {
@@ -83,6 +86,7 @@ func TestELR_TheLastLeaderReturnsAfterTheFeatureChangedDuringAnOutage(t *testing
 
 // A leader that is still listed as the last known one takes that for an operator's order not to wait.
 func TestELR_AWipedLeaderCatchesUpAfterTheFeatureWasDisabledDuringAnOutage(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 4}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3}, "min.insync.replicas=2")
 		c.Produce("t", 0, "a")

@@ -11,6 +11,7 @@ import (
 // Node 2 misses an unclean election. Node 4 has the records written since, but has not saved its high
 // watermark. A power cut takes the log of leader 3 back to before its start.
 func TestCatchUp_EmptiedLogDoesNotReviveALostHistory(t *testing.T) {
+	t.Parallel()
 	for _, operator := range []bool{false, true} {
 		t.Run(fmt.Sprint("operator=", operator), func(t *testing.T) {
 			Run(t, Config{Controllers: 1, Brokers: 3}, func(t *testing.T, c *Cluster) {

@@ -6,6 +6,7 @@ import (
 )
 
 func TestEmptyVoter_ElectsNoLaggingVoterWhileTheClusterRestarts(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 3}, func(t *testing.T, c *Cluster) {
 		complete := c.ActiveController()
 		lagging, wiped := c.Except(complete)[0], c.Except(complete)[1]
@@ -24,6 +25,7 @@ func TestEmptyVoter_ElectsNoLaggingVoterWhileTheClusterRestarts(t *testing.T) {
 }
 
 func TestEmptyVoter_VotesIfAnotherNeverReturns(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 3}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("kept", []int32{1})
 		c.Produce("kept", 0, "a")

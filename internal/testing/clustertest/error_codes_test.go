@@ -12,6 +12,7 @@ import (
 var singleBrokerModes = map[string]Config{"KRaft": {Combined: 1}, "ZooKeeper": {ZooKeepers: 1, Brokers: 1}}
 
 func TestEveryServedAPIHasPermittedErrorCodes(t *testing.T) {
+	t.Parallel()
 	for _, config := range singleBrokerModes {
 		config.OnWrongErrorCode = func(err error) { t.Error(err) }
 		Run(t, config, func(t *testing.T, c *Cluster) {
@@ -42,6 +43,7 @@ func TestEveryServedAPIHasPermittedErrorCodes(t *testing.T) {
 }
 
 func TestMetadataShowsADeletionBeforeItCreatesTheTopicAgain(t *testing.T) {
+	t.Parallel()
 	for mode, config := range singleBrokerModes {
 		Run(t, config, func(t *testing.T, c *Cluster) {
 			req := &kmsg.MetadataRequest{AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: new("t")}}}

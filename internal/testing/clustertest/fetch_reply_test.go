@@ -25,6 +25,7 @@ func fetchCommittedOnce(t *testing.T, n *Node, offset int64, maxBytes int32) kms
 }
 
 func TestFetch_ListsOnlyTheAbortsOfItsRecords(t *testing.T) {
+	t.Parallel()
 	properties := []string{"transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1"}
 	Run(t, Config{Combined: 1, Properties: properties}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{1})
@@ -42,6 +43,7 @@ func TestFetch_ListsOnlyTheAbortsOfItsRecords(t *testing.T) {
 
 // The only replica is damaged while it runs.
 func TestFetch_DamageIsNotSentToConsumers(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{1})
 		for i := range 3 {

@@ -11,6 +11,7 @@ import (
 
 // librdkafka can keep losing a coordinator if it reads both replies at once.
 func TestPipelinedFindCoordinatorRepliesArriveApart(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn(offsetsTopic, []int32{1})
 		conn, err := c.dial(t.Context(), "tcp", c.Node(1).Addr())

@@ -52,6 +52,7 @@ func runWithConsumerOnAFollower(t *testing.T, test func(*testing.T, *Cluster, *k
 }
 
 func TestFollowerOutsideTheISRRedirectsAtAnOpenTransaction(t *testing.T) {
+	t.Parallel()
 	runWithConsumerOnAFollower(t, func(t *testing.T, c *Cluster, consumer *kgo.Client) {
 		p := c.Producer(kgo.TransactionalID("x"), kgo.TransactionTimeout(5*time.Minute))
 		c.must(p.BeginTransaction())
@@ -64,6 +65,7 @@ func TestFollowerOutsideTheISRRedirectsAtAnOpenTransaction(t *testing.T) {
 }
 
 func TestFollowerOutsideTheISRRedirectsBesideABusyPartition(t *testing.T) {
+	t.Parallel()
 	runWithConsumerOnAFollower(t, func(t *testing.T, c *Cluster, consumer *kgo.Client) {
 		ctx, stop := context.WithCancel(t.Context())
 		defer time.Sleep(time.Second)

@@ -55,6 +55,7 @@ func wantConsumed(t *testing.T, c *Cluster, want ...string) {
 }
 
 func TestCatchUp_IgnoresAFollowersRetention(t *testing.T) {
+	t.Parallel()
 	for name, wipe := range map[string]bool{"killed": false, "wiped": true} {
 		t.Run(name, func(t *testing.T) {
 			runInAllModes(t, func(t *testing.T, c *Cluster) {
@@ -72,6 +73,7 @@ func TestCatchUp_IgnoresAFollowersRetention(t *testing.T) {
 
 // Only the follower whose retention is ahead still knows of the deletion.
 func TestCatchUp_LearnsADeletionBehindAFollowersRetention(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		expireOnOneFollower(c)
 		backUp := func(n *Node) *vfs.Mem {
@@ -91,6 +93,7 @@ func TestCatchUp_LearnsADeletionBehindAFollowersRetention(t *testing.T) {
 
 // The follower has not heard of the deletion, so it could not tell a leader that returns from an old copy.
 func TestDeleteRecordsWaitsForAFollowerWhoseRetentionIsAhead(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		expireOnOneFollower(c)
 		time.Sleep(10 * time.Second)
@@ -106,6 +109,7 @@ func TestDeleteRecordsWaitsForAFollowerWhoseRetentionIsAhead(t *testing.T) {
 
 // All brokers have the same settings. One of the two always checks its retention first.
 func TestRetention_WritesTheStartOffsetsOncePerPass(t *testing.T) {
+	t.Parallel()
 	const partitions = 200
 	Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
 		c.CreateTopic("t", partitions, 2, "retention.ms=60000")
@@ -132,6 +136,7 @@ func TestRetention_WritesTheStartOffsetsOncePerPass(t *testing.T) {
 
 // An unclean election truncates the follower to before its log start. That start is still not a leader's.
 func TestCatchUp_IgnoresAFollowersRetentionAfterATruncation(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		shortenRetentionOfBroker4(c)
 		c.CreateTopicOn("t", []int32{2, 3, 4}, "unclean.leader.election.enable=true")

@@ -26,6 +26,7 @@ func fillDir(n *Node, dir string) {
 }
 
 func TestFullDirectory_GetsNoNewPartition(t *testing.T) {
+	t.Parallel()
 	runOnTwoDisks(t, func(t *testing.T, c *Cluster) {
 		n := c.Node(2)
 		c.CreateTopicOn("large", []int32{2, 3})
@@ -45,6 +46,7 @@ func TestFullDirectory_GetsNoNewPartition(t *testing.T) {
 }
 
 func TestFullDirectory_ReplicaThatIsMovedOutFollowsAgain(t *testing.T) {
+	t.Parallel()
 	runOnTwoDisks(t, func(t *testing.T, c *Cluster) {
 		n := c.Node(2)
 		c.CreateTopicOn("t", []int32{3, 2})

@@ -45,6 +45,7 @@ func fillBelowMinISR(t *testing.T, c *Cluster, records int) (leader, follower *N
 }
 
 func TestFullDisk_HandOverKeepsTheBacklog(t *testing.T) {
+	t.Parallel()
 	const records = 40
 	for name, config := range backlogModes {
 		t.Run(name, func(t *testing.T) {
@@ -67,6 +68,7 @@ func TestFullDisk_HandOverKeepsTheBacklog(t *testing.T) {
 }
 
 func TestFullDisk_AllFullKeepsALeader(t *testing.T) {
+	t.Parallel()
 	for name, config := range backlogModes {
 		for seed := range uint64(5) {
 			t.Run(fmt.Sprint(name, "/", seed), func(t *testing.T) {
@@ -101,6 +103,7 @@ func TestFullDisk_AllFullKeepsALeader(t *testing.T) {
 
 // The join of 3 cannot commit anything while 4 is down. In the ISR, 3 would be elected as the preferred leader.
 func TestFullDisk_FollowerStaysOutIfItsJoinCommitsNothing(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{3, 2, 4}, "min.insync.replicas=3")
 		c.Produce("t", 0, "committed")
@@ -135,6 +138,7 @@ func TestFullDisk_FollowerStaysOutIfItsJoinCommitsNothing(t *testing.T) {
 
 // The disks fill up in turn. Once 4 has left the ISR the high watermark stands still, so 3 is ahead of it.
 func TestFullDisk_NoHandOverToAFullFollowerBelowMinISR(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3, 4}, "min.insync.replicas=3")
 		c.Produce("t", 0, "committed")
@@ -162,6 +166,7 @@ func TestFullDisk_NoHandOverToAFullFollowerBelowMinISR(t *testing.T) {
 }
 
 func TestFullDisk_CatchUpSaysThatItWaitsForSpace(t *testing.T) {
+	t.Parallel()
 	remedies := map[string]struct {
 		apply   func(*Cluster)
 		records int
@@ -206,6 +211,7 @@ func TestFullDisk_CatchUpSaysThatItWaitsForSpace(t *testing.T) {
 // 4 reports a full disk, and may then lose its link to the leader. It must not join minutes later on that
 // report: it would not say again that it has no space, and so stay electable for replica.lag.time.max.ms.
 func TestFullDisk_FollowerDoesNotJoinOnAnOldReport(t *testing.T) {
+	t.Parallel()
 	for _, cut := range []bool{false, true} {
 		t.Run(fmt.Sprint("cut=", cut), func(t *testing.T) {
 			runInAllModes(t, func(t *testing.T, c *Cluster) {

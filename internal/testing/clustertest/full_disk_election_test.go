@@ -12,6 +12,7 @@ import (
 
 // 3 leaves the ISR for lack of space, and stays eligible until the backlog is committed without it.
 func TestFullDisk_LeaderRestartKeepsABacklogThatALowerMinISRCommitted(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3}, "min.insync.replicas=2")
 		c.Produce("t", 0, "committed")
@@ -43,6 +44,7 @@ func TestFullDisk_LeaderRestartKeepsABacklogThatALowerMinISRCommitted(t *testing
 
 // 3 runs, and has nothing that 2 lacks. Its full disk must not keep 2 from leading after a power loss.
 func TestFullDisk_CatchUpHearsAFullFollower(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3})
 		c.Produce("t", 0, "committed")
@@ -65,6 +67,7 @@ func TestFullDisk_CatchUpHearsAFullFollower(t *testing.T) {
 
 // The leader has lost a committed record, and only a follower on a full disk has it.
 func TestFullDisk_CatchUpCopiesFromAFullFollower(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3})
 		c.Produce("t", 0, "a")

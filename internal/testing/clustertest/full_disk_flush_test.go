@@ -19,6 +19,7 @@ const beforeFirstCheckpoint = time.Second
 
 // The batch fits on the disks, but the epoch file that its flush writes does not.
 func TestFullDisk_FlushedRecordSurvivesAPowerCut(t *testing.T) {
+	t.Parallel()
 	for _, replicas := range [][]int32{{2}, {2, 3}} {
 		for seed := range uint64(3) {
 			t.Run(fmt.Sprint(len(replicas), "/", seed), func(t *testing.T) {
@@ -44,6 +45,7 @@ func TestFullDisk_FlushedRecordSurvivesAPowerCut(t *testing.T) {
 }
 
 func TestFlushWithoutDescriptorsAcknowledgesNothing(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2}, "flush.messages=1")
 		time.Sleep(beforeFirstCheckpoint)
@@ -60,6 +62,7 @@ func TestFlushWithoutDescriptorsAcknowledgesNothing(t *testing.T) {
 
 // Once a checkpoint has synced a new log's names, a record needs no sync of the folder.
 func TestFlushWithoutDescriptorsAfterACheckpointIsDurable(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(8) {
 		Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
 			n := c.Node(2)
@@ -86,6 +89,7 @@ var epochFileFaults = map[string]func(*Node){
 
 // A coordinator undoes a write that the log refuses, so the log must not keep it.
 func TestFullDisk_CoordinatorAgreesWithItsLog(t *testing.T) {
+	t.Parallel()
 	for name, fault := range epochFileFaults {
 		t.Run(name, func(t *testing.T) {
 			Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
@@ -124,6 +128,7 @@ func TestFullDisk_CoordinatorAgreesWithItsLog(t *testing.T) {
 
 // A producer without idempotence would add a copy with each retry.
 func TestFullDisk_SyncedRecordIsNotRefused(t *testing.T) {
+	t.Parallel()
 	for name, fault := range epochFileFaults {
 		t.Run(name, func(t *testing.T) {
 			Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {

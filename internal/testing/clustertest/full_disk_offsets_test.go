@@ -18,6 +18,7 @@ func deleteTopicT(c *Cluster) {
 
 // The topic is deleted to free the disk, on which the coordinator cannot yet write its offsets' tombstones.
 func TestFullDisk_RecreatedTopicHasNoOldOffsets(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		replicas := []int32{2, 3, 4}
 		c.CreateTopicOn(offsetsTopic, replicas)
@@ -42,6 +43,7 @@ func TestFullDisk_RecreatedTopicHasNoOldOffsets(t *testing.T) {
 
 // The coordinator sees the deletion while its partition is below min.insync.replicas.
 func TestRefusedTombstonesOfADeletedTopicAreWrittenLater(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		commitOnTwoReplicas(c, 7)
 		c.Node(3).Stop()
@@ -62,6 +64,7 @@ func TestRefusedTombstonesOfADeletedTopicAreWrittenLater(t *testing.T) {
 
 // A commit that is left uncommitted makes the coordinator answer reads from the log, which has no tombstone.
 func TestStalledCoordinatorHidesADeletedTopicsOffsets(t *testing.T) {
+	t.Parallel()
 	for _, readFirst := range []bool{false, true} {
 		runInAllModes(t, func(t *testing.T, c *Cluster) {
 			commitOnTwoReplicas(c, 7)
@@ -85,6 +88,7 @@ func TestStalledCoordinatorHidesADeletedTopicsOffsets(t *testing.T) {
 // The tombstones are appended but not committed. In ZooKeeper mode the follower's removal from the ISR then
 // raises the leader epoch, and the coordinator loads its partition again.
 func TestStalledCoordinatorHidesADeletedTopicsOffsetsInANewEpoch(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		commitOnTwoReplicas(c, 7)
 		c.Net.Partition(c.Node(2).Host, c.Node(3).Host)
@@ -102,6 +106,7 @@ func TestStalledCoordinatorHidesADeletedTopicsOffsetsInANewEpoch(t *testing.T) {
 
 // Replacing the dead follower raises the leader epoch before the refused tombstones could be written.
 func TestRefusedTombstonesOfADeletedTopicOutlastTheEpoch(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		commitOnTwoReplicas(c, 7)
 		c.Node(3).Stop()
@@ -123,6 +128,7 @@ func TestRefusedTombstonesOfADeletedTopicOutlastTheEpoch(t *testing.T) {
 
 // The group's deletion is not committed, so only the log still has an offset when the topic is deleted.
 func TestStalledCoordinatorHidesADeletedTopicsOffsetsOfADeletedGroup(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		commitOnTwoReplicas(c, 7)
 		c.Net.Partition(c.Node(2).Host, c.Node(3).Host)

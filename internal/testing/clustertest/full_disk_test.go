@@ -42,6 +42,7 @@ var remedies = map[string]func(context.Context, *kadm.Client) error{
 
 // The node's only disk holds its metadata log too, so even learning of the remedy takes space.
 func TestFullDisk_CanBeEmptied(t *testing.T) {
+	t.Parallel()
 	properties := []string{"log.retention.check.interval.ms=1000", "log.segment.delete.delay.ms=86400000"}
 	for exhausted, limit := range exhaustions {
 		for name, remedy := range remedies {
@@ -99,6 +100,7 @@ func incompressible(size int) string {
 
 // A follower that cannot append still takes the leader's log start.
 func TestFullDisk_FollowerDeletesRecords(t *testing.T) {
+	t.Parallel()
 	config := Config{Controllers: 1, Brokers: 2, Properties: []string{"log.retention.check.interval.ms=1000"}}
 	Run(t, config, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3}, "segment.bytes=1048576")
@@ -116,6 +118,7 @@ func TestFullDisk_FollowerDeletesRecords(t *testing.T) {
 }
 
 func TestRetentionStartsAtOnceWithoutAnInitialDelay(t *testing.T) {
+	t.Parallel()
 	properties := []string{"log.retention.check.interval.ms=1000", "log.initial.task.delay.ms=0"}
 	Run(t, Config{Combined: 1, Properties: properties}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{1}, "retention.ms=1000")
@@ -129,6 +132,7 @@ func TestRetentionStartsAtOnceWithoutAnInitialDelay(t *testing.T) {
 
 // The broker sets its damaged copy aside, so the new one needs a folder and files of its own.
 func TestFullDisk_BrokerReplacesItsDamagedMetadataLog(t *testing.T) {
+	t.Parallel()
 	for exhausted, limit := range exhaustions {
 		t.Run(exhausted, func(t *testing.T) {
 			Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {

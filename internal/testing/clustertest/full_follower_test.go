@@ -24,6 +24,7 @@ func leaveFullFollowerBehind(t *testing.T, c *Cluster) (leader, full *Node) {
 }
 
 func TestFullFollower_IsNotElectedWhileItsLeaderRestarts(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		leader, full := leaveFullFollowerBehind(t, c)
 		leader.Stop()
@@ -40,6 +41,7 @@ func TestFullFollower_IsNotElectedWhileItsLeaderRestarts(t *testing.T) {
 }
 
 func TestFullFollower_ReplacesALostLeader(t *testing.T) {
+	t.Parallel()
 	for name, remedy := range map[string]func(*Cluster){
 		"space": func(c *Cluster) { c.Node(3).Disk.SetLimit(vfs.Usage{}) },
 		"unclean elections": func(c *Cluster) {

@@ -27,6 +27,7 @@ func (n *Node) answersMetadata(ctx context.Context) error {
 }
 
 func TestFullMetadataDisk_ClientsMoveToTheNewLeader(t *testing.T) {
+	t.Parallel()
 	for name, pick := range map[string]func(*Cluster) *Node{
 		"active controller": (*Cluster).ActiveController,
 		"other voter":       func(c *Cluster) *Node { return c.Except(c.ActiveController())[0] },
@@ -71,6 +72,7 @@ func TestFullMetadataDisk_ClientsMoveToTheNewLeader(t *testing.T) {
 }
 
 func TestFullMetadataDisk_BrokersServeUnlessAnotherSeesTheFence(t *testing.T) {
+	t.Parallel()
 	for name, config := range map[string]Config{
 		"single node":  {Combined: 1},
 		"three nodes":  {Combined: 3},

@@ -25,6 +25,7 @@ func joinConsumerGroup(c *Cluster, topic string) {
 
 // SyncGroup is the first request that the restarted coordinator sees, and it names no topic.
 func TestClassicMemberSyncsAfterTheCoordinatorRestarts(t *testing.T) {
+	t.Parallel()
 	config := Config{Combined: 1, Properties: []string{"group.consumer.assignment.interval.ms=0"}}
 	Run(t, config, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn(offsetsTopic, []int32{1})
@@ -48,6 +49,7 @@ func TestClassicMemberSyncsAfterTheCoordinatorRestarts(t *testing.T) {
 }
 
 func TestTxnOffsetCommitErrorsByVersion(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1}, func(t *testing.T, c *Cluster) {
 		for _, topic := range []string{txnStateTopic, offsetsTopic, "t"} {
 			c.CreateTopicOn(topic, []int32{1})
@@ -82,6 +84,7 @@ func TestTxnOffsetCommitErrorsByVersion(t *testing.T) {
 }
 
 func TestConsumerProtocolCanBeTurnedOff(t *testing.T) {
+	t.Parallel()
 	config := Config{Combined: 1, Properties: []string{"group.coordinator.rebalance.protocols=classic"}}
 	Run(t, config, func(t *testing.T, c *Cluster) {
 		beat, err := consumerJoinRequest("t").RequestWith(t.Context(), c.Node(1))
@@ -98,6 +101,7 @@ func TestConsumerProtocolCanBeTurnedOff(t *testing.T) {
 
 // A client that gets no share session must not spin. The times are those of the virtual clock.
 func TestShareSessionLimitIsReportedAfterTheWait(t *testing.T) {
+	t.Parallel()
 	config := Config{
 		Combined: 1, Properties: []string{"group.share.max.share.sessions=1", "group.share.max.size=1"},
 	}
@@ -120,6 +124,7 @@ func TestShareSessionLimitIsReportedAfterTheWait(t *testing.T) {
 }
 
 func TestShareSessionOpensIfAnotherEndsDuringTheWait(t *testing.T) {
+	t.Parallel()
 	config := Config{
 		Combined: 1, Properties: []string{"group.share.max.share.sessions=1", "group.share.max.size=1"},
 	}

@@ -34,6 +34,7 @@ func recordsWithKeys(keys ...string) (records []batch.Record) {
 }
 
 func TestLateRetry_Idempotent(t *testing.T) {
+	t.Parallel()
 	for name, configs := range map[string][]string{
 		"plain": nil, "wrap": nil, "deleted": nil, "compacted": quickCompaction,
 		"gzip":       {"compression.type=gzip", "segment.ms=500"},
@@ -74,6 +75,7 @@ func TestLateRetry_Idempotent(t *testing.T) {
 }
 
 func TestLateRetry_Transactional(t *testing.T) {
+	t.Parallel()
 	for name, fault := range retryFaults {
 		for _, version2 := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, "/", version2), func(t *testing.T) {
@@ -107,6 +109,7 @@ func TestLateRetry_Transactional(t *testing.T) {
 }
 
 func TestLateRetry_RefusesAReusedSequence(t *testing.T) {
+	t.Parallel()
 	withHeader := recordsWithKeys("k")
 	withHeader[0].Headers = make([]batch.Header, 1)
 	withHeader[0].Headers[0].Value = []byte("another event")
@@ -134,6 +137,7 @@ func TestLateRetry_RefusesAReusedSequence(t *testing.T) {
 }
 
 func TestLateRetry_WaitsForTheRepairOfItsOriginal(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
 		n := c.Node(2)
 		c.CreateTopicOn("t", []int32{2, 3})

@@ -81,6 +81,7 @@ func wantRefusalWithoutSecondDir(t *testing.T, c *Cluster, n *Node) {
 
 // The controller drops a failed directory from the broker's registration, so that does not show its removal.
 func TestLogDirs_SourceOfAMoveDoesNotReplaceARemovedDestination(t *testing.T) {
+	t.Parallel()
 	runWithTwoDirs(t, Config{Controllers: 1}, func(t *testing.T, c *Cluster, n *Node) {
 		moveAndLeaveSource(c, n)
 		n.Faults().Fail(vfs.OpAny, "/two", 1, vfs.Fault{Err: syscall.EIO, Forever: true})
@@ -99,6 +100,7 @@ func TestLogDirs_SourceOfAMoveDoesNotReplaceARemovedDestination(t *testing.T) {
 }
 
 func TestLogDirs_StrayDoesNotExcuseAMissingDirectory(t *testing.T) {
+	t.Parallel()
 	runWithTwoDirs(t, Config{Controllers: 1}, func(t *testing.T, c *Cluster, n *Node) {
 		moveAndLeaveStray(t, c, n)
 		c.PowerOff(KeepUnsynced, n)
@@ -108,6 +110,7 @@ func TestLogDirs_StrayDoesNotExcuseAMissingDirectory(t *testing.T) {
 }
 
 func TestLogDirs_StrayDoesNotStopAStartWithAFailedDirectory(t *testing.T) {
+	t.Parallel()
 	runWithTwoDirs(t, Config{Controllers: 1}, func(t *testing.T, c *Cluster, n *Node) {
 		moveAndLeaveStray(t, c, n)
 		n.Stop()
@@ -122,6 +125,7 @@ func TestLogDirs_StrayDoesNotStopAStartWithAFailedDirectory(t *testing.T) {
 
 // Both folders have the partition's name and the mark, so a start may use either.
 func TestLogDirs_PowerCutWhileAMoveSwitches(t *testing.T) {
+	t.Parallel()
 	for name, config := range map[string]Config{"KRaft": {Controllers: 1}, modeZooKeeper: {ZooKeepers: 1}} {
 		t.Run(name, func(t *testing.T) {
 			runWithTwoDirs(t, config, func(t *testing.T, c *Cluster, n *Node) {
@@ -147,6 +151,7 @@ func TestLogDirs_PowerCutWhileAMoveSwitches(t *testing.T) {
 
 // The source's checkpoint lists the partition for a few seconds after the move.
 func TestLogDirs_DeletedSourceDoesNotExcuseAMissingDirectory(t *testing.T) {
+	t.Parallel()
 	runWithTwoDirs(t, Config{Controllers: 1}, func(t *testing.T, c *Cluster, n *Node) {
 		time.Sleep(time.Minute)
 		moveTo(c, n, "/two")
@@ -159,6 +164,7 @@ func TestLogDirs_DeletedSourceDoesNotExcuseAMissingDirectory(t *testing.T) {
 
 // Apache leaves no mark. Without directory ids the broker uses the first folder, so the inspection must too.
 func TestLogDirs_ZooKeeperModeRefusesAShorterFirstFolder(t *testing.T) {
+	t.Parallel()
 	runWithTwoDirs(t, Config{ZooKeepers: 1}, func(t *testing.T, c *Cluster, n *Node) {
 		moveAndLeaveSource(c, n)
 		n.Kill()
@@ -183,6 +189,7 @@ func straysIn(c *Cluster, n *Node, dir string) (paths []string) {
 
 // Apache and earlier releases of Kalda end a move without marks, and Apache before 2.8 without topic ids.
 func TestLogDirs_SecondFolderIsKeptAsAStray(t *testing.T) {
+	t.Parallel()
 	const mark, id = ".kalda_switching", "partition.metadata"
 	for name, test := range map[string]struct {
 		config  Config
@@ -219,6 +226,7 @@ func TestLogDirs_SecondFolderIsKeptAsAStray(t *testing.T) {
 
 // The start after a power cut ends before it can fetch anything, so the local log must explain the deletion.
 func TestLogDirs_SecondStartAfterAPowerCutWithADeletedTopic(t *testing.T) {
+	t.Parallel()
 	runWithTwoDirs(t, Config{Controllers: 1}, func(t *testing.T, c *Cluster, n *Node) {
 		c.Add(3, Broker).Start()
 		n.Stop()
@@ -240,6 +248,7 @@ func TestLogDirs_SecondStartAfterAPowerCutWithADeletedTopic(t *testing.T) {
 // The local metadata log must keep the reason for a deletion across a power cut. The deleted folder cannot
 // stand in for it, because a start removes that folder even if it ends before it can fetch anything.
 func TestLogDirs_OldStrayDoesNotStopAStartAfterADeletion(t *testing.T) {
+	t.Parallel()
 	for name, remove := range map[string]func(context.Context, *Cluster) error{
 		"topic deleted": func(ctx context.Context, c *Cluster) error {
 			_, err := c.Admin().DeleteTopic(ctx, "t")
@@ -303,6 +312,7 @@ func reassignAndLeaveFolder(t *testing.T, c *Cluster, n *Node) {
 
 // The inspection can read /two, but the broker cannot open it, as on a file system that has become read-only.
 func TestLogDirs_OutdatedFolderIsNotServedIfADirectoryFailsAfterTheInspection(t *testing.T) {
+	t.Parallel()
 	runWithTwoDirs(t, Config{Controllers: 1}, func(t *testing.T, c *Cluster, n *Node) {
 		reassignAndLeaveFolder(t, c, n)
 		const checkpoint = "/two/replication-offset-checkpoint"
@@ -320,6 +330,7 @@ func TestLogDirs_OutdatedFolderIsNotServedIfADirectoryFailsAfterTheInspection(t 
 }
 
 func TestLogDirs_FolderFromBeforeAReassignmentIsNotServed(t *testing.T) {
+	t.Parallel()
 	runWithTwoDirs(t, Config{Controllers: 1}, func(t *testing.T, c *Cluster, n *Node) {
 		reassignAndLeaveFolder(t, c, n)
 		for range 2 { // The second time, /one was part of the last run.
@@ -343,6 +354,7 @@ func TestLogDirs_FolderFromBeforeAReassignmentIsNotServed(t *testing.T) {
 }
 
 func TestLogDirs_DescribeNamesADirThatFailedAtTheStart(t *testing.T) {
+	t.Parallel()
 	runWithTwoDirs(t, Config{Controllers: 1}, func(t *testing.T, c *Cluster, n *Node) {
 		n.Stop()
 		breakDir(c, n, "/two")

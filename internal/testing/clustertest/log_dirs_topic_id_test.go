@@ -20,6 +20,7 @@ func leaveOlderTopic(c *Cluster, n *Node) (idFile string) {
 
 // The only online folder is an older topic's, which does not show until the error has passed.
 func TestLogDirs_UnreadableOlderTopicDoesNotReplaceAnOfflineLog(t *testing.T) {
+	t.Parallel()
 	// The start waits 30 s each to assign the doubt, to choose the directory and to open the log.
 	for _, lasts := range []time.Duration{15 * time.Second, 45 * time.Second, 75 * time.Second} {
 		t.Run(lasts.String(), func(t *testing.T) {
@@ -49,6 +50,7 @@ func TestLogDirs_UnreadableOlderTopicDoesNotReplaceAnOfflineLog(t *testing.T) {
 
 // A stop waits for the logs to be placed, so the retries must not add up.
 func TestLogDirs_UnreadableTopicIDsShareOneDeadline(t *testing.T) {
+	t.Parallel()
 	runWithTwoDirs(t, Config{Controllers: 1}, func(t *testing.T, c *Cluster, n *Node) {
 		n.Stop()
 		breakDir(c, n, "/two")
@@ -75,6 +77,7 @@ func TestLogDirs_UnreadableTopicIDsShareOneDeadline(t *testing.T) {
 
 // The first read is the inspection's. The later ones decide whether the copy becomes the log.
 func TestLogDirs_UnreadableCopyIsNotReplacedByAnOlderTopic(t *testing.T) {
+	t.Parallel()
 	for nth := 2; nth <= 5; nth++ {
 		t.Run(fmt.Sprint("read ", nth), func(t *testing.T) {
 			runWithTwoDirs(t, Config{Controllers: 1}, func(t *testing.T, c *Cluster, n *Node) {
@@ -94,6 +97,7 @@ func TestLogDirs_UnreadableCopyIsNotReplacedByAnOlderTopic(t *testing.T) {
 
 // Only the inspection's read fails, so the broker would see the older topic's id and start an empty log.
 func TestLogDirs_UnreadableOlderTopicDoesNotExcuseAMissingLog(t *testing.T) {
+	t.Parallel()
 	for _, missing := range []string{"/two", "/two/t-0"} {
 		t.Run(missing, func(t *testing.T) {
 			runWithTwoDirs(t, Config{Controllers: 1}, func(t *testing.T, c *Cluster, n *Node) {
@@ -120,6 +124,7 @@ func TestLogDirs_UnreadableOlderTopicDoesNotExcuseAMissingLog(t *testing.T) {
 
 // An older topic's copy that was adopted would give way to an empty log, which the real copy would follow.
 func TestLogDirs_UnreadableCopyOfAnOlderTopicIsNotAdopted(t *testing.T) {
+	t.Parallel()
 	const suffix = "/t-0.ff175c0c5c0d8902b9910e73d4153768-future"
 	for _, errno := range []syscall.Errno{syscall.ENFILE, syscall.EIO} {
 		t.Run(errno.Error(), func(t *testing.T) {
@@ -148,6 +153,7 @@ func TestLogDirs_UnreadableCopyOfAnOlderTopicIsNotAdopted(t *testing.T) {
 }
 
 func TestLogDirs_UnreadableStrayCountsAsAMissingLog(t *testing.T) {
+	t.Parallel()
 	runWithTwoDirs(t, Config{Controllers: 1}, func(t *testing.T, c *Cluster, n *Node) {
 		const stray = "/one/t-0.ff175c0c5c0d8902b9910e73d4153768-stray"
 		time.Sleep(time.Minute)
@@ -165,6 +171,7 @@ func TestLogDirs_UnreadableStrayCountsAsAMissingLog(t *testing.T) {
 }
 
 func TestLogDirs_UnreadableFolderOfAnUnknownTopicIsNotSetAside(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1}, func(t *testing.T, c *Cluster) {
 		n := c.Nodes[0]
 		c.CreateTopicOn("t", []int32{n.ID})

@@ -17,6 +17,7 @@ import (
 // Broker 4 has a log start from a history that an unclean election has lost. It is killed while it discards
 // that history. The records that were acknowledged after the election must survive.
 func TestKillDuringResetForgetsTheLostLogStart(t *testing.T) {
+	t.Parallel()
 	for _, killAt := range []string{"never", "before the new segment", "after the new segment"} {
 		for _, then := range []string{"leads", "follows a catch-up"} {
 			t.Run(fmt.Sprint(killAt, ", ", then), func(t *testing.T) {
@@ -97,6 +98,7 @@ func killDuringReset(t *testing.T, c *Cluster, killAt string, leads bool) {
 
 // A former leader whose own retention was ahead returns with an unreplicated record to an idle partition.
 func TestDivergedFollowerWithLocalRetentionRejoins(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		shortenRetentionOfBroker4(c)
 		c.CreateTopicOn("t", []int32{2, 4, 3})

@@ -25,6 +25,7 @@ func deleteRecordsBefore(t *testing.T, leader *Node, offset int64) error {
 }
 
 func TestDeletedRecordsStayDeletedOnAKilledFollower(t *testing.T) {
+	t.Parallel()
 	Run(t, threeBrokers, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3})
 		c.Produce("t", 0, "a", "b", "c")
@@ -44,6 +45,7 @@ func TestDeletedRecordsStayDeletedOnAKilledFollower(t *testing.T) {
 
 // A stopped replica in the ELR can be elected without fetching again.
 func TestDeleteRecordsWaitsForEligibleLeaderReplicas(t *testing.T) {
+	t.Parallel()
 	Run(t, threeBrokers, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3}, "min.insync.replicas=2")
 		c.Produce("t", 0, "a", "b", "c")
@@ -62,6 +64,7 @@ func TestDeleteRecordsWaitsForEligibleLeaderReplicas(t *testing.T) {
 
 // The answer that makes the old leader truncate is the only one in which the idle partition's offsets change.
 func TestFollowerLearnsTheLogStartAfterTruncating(t *testing.T) {
+	t.Parallel()
 	Run(t, threeBrokers, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3})
 		c.Produce("t", 0, "a", "b")
@@ -75,6 +78,7 @@ func TestFollowerLearnsTheLogStartAfterTruncating(t *testing.T) {
 }
 
 func TestReplicaOfAOnceCompactedTopicRestarts(t *testing.T) {
+	t.Parallel()
 	Run(t, threeBrokers, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3}, "cleanup.policy=compact", "segment.bytes=1048576",
 			"min.cleanable.dirty.ratio=0")
@@ -107,6 +111,7 @@ func TestReplicaOfAOnceCompactedTopicRestarts(t *testing.T) {
 
 // The copy has all records, so the other replica has nothing to offer but its log start.
 func TestDeletedRecordsStayDeletedOnAnOldCopy(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3})
 		c.Produce("t", 0, "a", "b", "c")

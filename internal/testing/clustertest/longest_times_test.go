@@ -9,6 +9,7 @@ import (
 
 // Operators write the largest value of a setting to mean "never".
 func TestLongestTimesKeepRecordsAndOffsets(t *testing.T) {
+	t.Parallel()
 	properties := []string{
 		fmt.Sprint("offsets.retention.minutes=", math.MaxInt32), fmt.Sprint("log.retention.hours=", math.MaxInt32),
 		fmt.Sprint("log.roll.hours=", math.MaxInt32), "offsets.retention.check.interval.ms=1000",

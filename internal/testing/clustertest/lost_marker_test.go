@@ -7,6 +7,7 @@ import (
 
 // Without syncs the power cut takes the abort marker, and the next commit marker shows the aborted record.
 func TestSyncedAbortIsNotDecidedAnewAfterAPowerCut(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1, Properties: []string{"kalda.durability=sync"}}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn(txnStateTopic, []int32{1}, "flush.messages=1")
 		c.CreateTopicOn(offsetsTopic, []int32{1})

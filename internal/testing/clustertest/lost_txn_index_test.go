@@ -26,6 +26,7 @@ func abortAndLoseIndex(t *testing.T, c *Cluster, n *Node) {
 }
 
 func TestLostTxnIndex_CompactionKeepsTheCommittedValue(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 3}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{1}, "segment.ms=1000")
 		abortAndLoseIndex(t, c, c.Node(1))
@@ -36,6 +37,7 @@ func TestLostTxnIndex_CompactionKeepsTheCommittedValue(t *testing.T) {
 }
 
 func TestLostTxnIndex_RemoteRecordsStayAborted(t *testing.T) {
+	t.Parallel()
 	const configs = "local.retention.ms=3600000 local.retention.bytes=1 segment.ms=1000"
 	runTiered(t, []int32{2}, configs, func(t *testing.T, c tieredCluster) {
 		abortAndLoseIndex(t, c.Cluster, c.Node(2))

@@ -21,6 +21,7 @@ func newestMetadataFile(t *testing.T, n *Node, suffix string) string {
 }
 
 func TestMetadataRepair_AtAStart(t *testing.T) {
+	t.Parallel()
 	snapshots := []string{"metadata.log.max.snapshot.interval.ms=2000"}
 	for name, tc := range map[string]struct {
 		config Config
@@ -55,6 +56,7 @@ func TestMetadataRepair_AtAStart(t *testing.T) {
 }
 
 func TestMetadataRepair_NewBrokerJoinsADamagedLeader(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("marker", []int32{2})
 		c.Produce("marker", 0, "a")

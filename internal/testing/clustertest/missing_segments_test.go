@@ -38,6 +38,7 @@ func restartWithoutSegments(c *Cluster, bases map[int32]int) {
 }
 
 func TestMissingSegment_IsCopiedAgain(t *testing.T) {
+	t.Parallel()
 	for name, bases := range map[string]map[int32]int{
 		"oldest": {2: 0}, "middle": {2: 1}, "two": {2: 1, 3: 2},
 		"all": {2: 1, 3: 2, 4: 2}, "all, with the oldest": {2: 0, 3: 1, 4: 2},
@@ -53,6 +54,7 @@ func TestMissingSegment_IsCopiedAgain(t *testing.T) {
 }
 
 func TestMissingSegment_OfTheLastLeaderIsCopiedAgain(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		fillSegments(c)
 		killAllWithBroker2Last(c)
@@ -63,6 +65,7 @@ func TestMissingSegment_OfTheLastLeaderIsCopiedAgain(t *testing.T) {
 }
 
 func TestMissingSegment_OnEveryReplicaCostsNothingElse(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		fillSegments(c)
 		restartWithoutSegments(c, map[int32]int{2: 1, 3: 1, 4: 1})
@@ -83,6 +86,7 @@ func leadAloneWithoutSegment(c *Cluster, base int) {
 }
 
 func TestMissingSegment_ReadersWaitWhileAnotherReplicaMayHaveIt(t *testing.T) {
+	t.Parallel()
 	for name, tc := range map[string]struct {
 		whileDown func(*Node)
 		want      []string
@@ -105,6 +109,7 @@ func TestMissingSegment_ReadersWaitWhileAnotherReplicaMayHaveIt(t *testing.T) {
 }
 
 func TestMissingSegment_DoesNotSpreadToANewFollower(t *testing.T) {
+	t.Parallel()
 	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
 		fillSegments(c)
 		leadAloneWithoutSegment(c, 1)
@@ -117,6 +122,7 @@ func TestMissingSegment_DoesNotSpreadToANewFollower(t *testing.T) {
 }
 
 func TestMissingSegment_ALogThatCannotBeOpenedKeepsTheLastCopy(t *testing.T) {
+	t.Parallel()
 	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
 		fillSegments(c)
 		n := c.Node(3)
@@ -139,6 +145,7 @@ func TestMissingSegment_ALogThatCannotBeOpenedKeepsTheLastCopy(t *testing.T) {
 }
 
 func TestMissingSegment_FollowersKeepTheOldestThatTheirLeaderLacks(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		fillSegments(c)
 		killAllWithBroker2Last(c)
@@ -149,6 +156,7 @@ func TestMissingSegment_FollowersKeepTheOldestThatTheirLeaderLacks(t *testing.T)
 }
 
 func TestMissingSegment_TheLastLeaderStartsWithoutTheOldestAfterACleanStop(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		fillSegments(c)
 		c.Node(4).Stop()
@@ -164,6 +172,7 @@ func TestMissingSegment_TheLastLeaderStartsWithoutTheOldestAfterACleanStop(t *te
 }
 
 func TestMissingSegment_TheOldestIsRememberedAcrossARestart(t *testing.T) {
+	t.Parallel()
 	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
 		fillSegments(c)
 		n := c.Node(4)
@@ -181,6 +190,7 @@ func TestMissingSegment_TheOldestIsRememberedAcrossARestart(t *testing.T) {
 }
 
 func TestMissingSegment_RetentionAndCompactionCauseNoCopy(t *testing.T) {
+	t.Parallel()
 	for _, config := range [][]string{
 		{"retention.ms=60000"},
 		{"retention.bytes=100"},
@@ -209,6 +219,7 @@ func TestMissingSegment_RetentionAndCompactionCauseNoCopy(t *testing.T) {
 }
 
 func TestMissingSegment_IsCopiedFromFollowersThatStartLater(t *testing.T) {
+	t.Parallel()
 	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
 		fillSegments(c)
 		for _, n := range []*Node{c.Node(3), c.Node(4)} {
@@ -224,6 +235,7 @@ func TestMissingSegment_IsCopiedFromFollowersThatStartLater(t *testing.T) {
 }
 
 func TestMissingSegment_ADeadReplicaCanBeReplaced(t *testing.T) {
+	t.Parallel()
 	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
 		fillSegments(c)
 		leadAloneWithoutSegment(c, 1)

@@ -48,6 +48,7 @@ const dataIDFile = "/data/t-0/partition.metadata"
 
 // KAFKA-16814. Both topics are in leader epoch 0, so a fetch would find no divergence.
 func TestMissingTopicID_DeletedTopicIsNotAdopted(t *testing.T) {
+	t.Parallel()
 	for _, variant := range []string{"records", "emptied by retention", "saw the new topic"} {
 		t.Run(variant, func(t *testing.T) {
 			Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
@@ -73,6 +74,7 @@ func TestMissingTopicID_DeletedTopicIsNotAdopted(t *testing.T) {
 }
 
 func TestMissingTopicID_CopyOfAMoveIsNotAdopted(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 2, Stopped: true}, func(t *testing.T, c *Cluster) {
 		n := c.Node(3)
 		n.Properties = []string{"log.dirs=/one,/two"}
@@ -100,6 +102,7 @@ func TestMissingTopicID_CopyOfAMoveIsNotAdopted(t *testing.T) {
 
 // The broker is in the ISR through its log in /two. /one was offline while the topic was replaced.
 func TestMissingTopicID_FolderInAnotherDirIsNotAdopted(t *testing.T) {
+	t.Parallel()
 	runWithTwoDirs(t, Config{Controllers: 1}, func(t *testing.T, c *Cluster, n *Node) {
 		c.Produce("t", 0, "old1", "old2", "old3")
 		time.Sleep(time.Minute)
@@ -121,6 +124,7 @@ func TestMissingTopicID_FolderInAnotherDirIsNotAdopted(t *testing.T) {
 }
 
 func TestMissingTopicID_RefusedWithoutACopyOfTheMetadata(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
 		n := c.Node(2)
 		c.CreateTopicOn("t", []int32{n.ID})
@@ -141,6 +145,7 @@ func TestMissingTopicID_RefusedWithoutACopyOfTheMetadata(t *testing.T) {
 }
 
 func TestMissingTopicID_OnEveryReplica(t *testing.T) {
+	t.Parallel()
 	for _, replicas := range [][]int32{{2}, {2, 3}} {
 		for name, end := range map[string]func(*Node){"stopped": (*Node).Stop, "killed": (*Node).Kill} {
 			t.Run(fmt.Sprint(replicas, name), func(t *testing.T) {
@@ -162,6 +167,7 @@ func TestMissingTopicID_OnEveryReplica(t *testing.T) {
 
 // Such a folder is from before Apache Kafka 2.8, or Apache was killed just after it had created it.
 func TestMissingTopicID_IsWrittenWhenTheLogOpens(t *testing.T) {
+	t.Parallel()
 	for _, mode := range []string{modeELR, modeZooKeeper} {
 		t.Run(mode, func(t *testing.T) {
 			runInMode(t, mode, func(t *testing.T, c *Cluster) {
@@ -186,6 +192,7 @@ func TestMissingTopicID_IsWrittenWhenTheLogOpens(t *testing.T) {
 }
 
 func TestMissingTopicID_CopyIsSetAsideOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	runWithTwoDirs(t, Config{Controllers: 1}, func(t *testing.T, c *Cluster, n *Node) {
 		c.CreateTopicOn("u", []int32{n.ID})
 		c.Produce("u", 0, "a")
@@ -202,6 +209,7 @@ func TestMissingTopicID_CopyIsSetAsideOnAFullDisk(t *testing.T) {
 
 // The directory's checkpoint still has the deleted topic's log start.
 func TestMissingTopicID_EmptiedFolderPassesOnNoLogStart(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
 		n := c.Node(3)
 		c.CreateTopicOn("t", []int32{2, 3})
@@ -217,6 +225,7 @@ func TestMissingTopicID_EmptiedFolderPassesOnNoLogStart(t *testing.T) {
 }
 
 func TestMissingTopicID_UnreadFolderIsNotAdopted(t *testing.T) {
+	t.Parallel()
 	for _, op := range []vfs.Op{vfs.OpReadDir, vfs.OpOpen} {
 		t.Run(string(op), func(t *testing.T) {
 			Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
@@ -238,6 +247,7 @@ func TestMissingTopicID_UnreadFolderIsNotAdopted(t *testing.T) {
 }
 
 func TestMissingTopicID_EmptyFolderDoesNotStandInForAnOfflineLog(t *testing.T) {
+	t.Parallel()
 	runWithTwoDirs(t, Config{Controllers: 1}, func(t *testing.T, c *Cluster, n *Node) {
 		moveTo(c, n, "/two")
 		awaitLogIn(c, n, "/two")
@@ -315,6 +325,7 @@ func wantLogAfterRefusal(t *testing.T, c *Cluster, n *Node, values ...string) {
 }
 
 func TestMissingTopicID_BesideTheLogIsRefusedInZooKeeperMode(t *testing.T) {
+	t.Parallel()
 	runWithTwoDirs(t, Config{ZooKeepers: 1}, func(t *testing.T, c *Cluster, n *Node) {
 		leaveDeletedTopicsFolder(t, c, n)
 		wantLogAfterRefusal(t, c, n, "new")
@@ -322,6 +333,7 @@ func TestMissingTopicID_BesideTheLogIsRefusedInZooKeeperMode(t *testing.T) {
 }
 
 func TestMissingTopicID_DeletedTopicDoesNotStandInForAnOfflineLogInZooKeeperMode(t *testing.T) {
+	t.Parallel()
 	runWithTwoDirs(t, Config{ZooKeepers: 1}, func(t *testing.T, c *Cluster, n *Node) {
 		leaveDeletedTopicsFolder(t, c, n)
 		wantOfflineWithoutSecondDir(t, c, n)
@@ -330,6 +342,7 @@ func TestMissingTopicID_DeletedTopicDoesNotStandInForAnOfflineLogInZooKeeperMode
 }
 
 func TestMissingTopicID_EmptyFolderDoesNotStandInForAnOfflineLogInZooKeeperMode(t *testing.T) {
+	t.Parallel()
 	runWithTwoDirs(t, Config{ZooKeepers: 1}, func(t *testing.T, c *Cluster, n *Node) {
 		moveTo(c, n, "/two")
 		awaitLogIn(c, n, "/two")
@@ -344,6 +357,7 @@ func TestMissingTopicID_EmptyFolderDoesNotStandInForAnOfflineLogInZooKeeperMode(
 
 // A log from before Apache Kafka 2.8 needs one start with all directories, and none after that.
 func TestMissingTopicID_OldLogWaitsForAnOfflineDirOnlyOnce(t *testing.T) {
+	t.Parallel()
 	runWithTwoDirs(t, Config{ZooKeepers: 1}, func(t *testing.T, c *Cluster, n *Node) {
 		n.Stop()
 		c.must(n.Disk.Remove("/one/t-0/partition.metadata"))
@@ -358,6 +372,7 @@ func TestMissingTopicID_OldLogWaitsForAnOfflineDirOnlyOnce(t *testing.T) {
 
 // The broker cannot know of a directory that is not in log.dirs, so the deleted topic's folder gets the id.
 func TestMissingTopicID_LogIsKeptAfterAnotherFolderWasAdopted(t *testing.T) {
+	t.Parallel()
 	runWithTwoDirs(t, Config{ZooKeepers: 1}, func(t *testing.T, c *Cluster, n *Node) {
 		leaveDeletedTopicsFolder(t, c, n)
 		startWithDirs(n, "/one")
@@ -378,6 +393,7 @@ func TestMissingTopicID_LogIsKeptAfterAnotherFolderWasAdopted(t *testing.T) {
 }
 
 func TestMissingTopicID_PartitionsCreatedOnAFullDiskLeaveNoStrays(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
 		n := c.Node(2)
 		time.Sleep(time.Minute)
@@ -396,6 +412,7 @@ func TestMissingTopicID_PartitionsCreatedOnAFullDiskLeaveNoStrays(t *testing.T) 
 }
 
 func TestMissingTopicID_FullDiskCanBeEmptiedInZooKeeperMode(t *testing.T) {
+	t.Parallel()
 	for exhausted, limit := range exhaustions {
 		t.Run(exhausted, func(t *testing.T) {
 			Run(t, Config{ZooKeepers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
@@ -427,6 +444,7 @@ func TestMissingTopicID_FullDiskCanBeEmptiedInZooKeeperMode(t *testing.T) {
 }
 
 func TestMissingTopicID_AnEmptyFileAndACopiedFolder(t *testing.T) {
+	t.Parallel()
 	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2})
 		c.Produce("t", 0, "a")

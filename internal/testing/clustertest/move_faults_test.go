@@ -34,6 +34,7 @@ func (c *Cluster) startSlowMove(setting string) (finish func()) {
 }
 
 func TestMoveFaults_ARestartElectsNoPartialCopy(t *testing.T) {
+	t.Parallel()
 	for name, target := range map[string][]int32{"repeated": {3}, "replaced": {4}, "extended": {3, 4}} {
 		t.Run(name, func(t *testing.T) {
 			onBrokersTwoToFour(t, func(t *testing.T, c *Cluster) {
@@ -53,6 +54,7 @@ func TestMoveFaults_ARestartElectsNoPartialCopy(t *testing.T) {
 }
 
 func TestMoveFaults_ANewPlanDuringARestartElectsNoPartialCopy(t *testing.T) {
+	t.Parallel()
 	onBrokersTwoToFour(t, func(t *testing.T, c *Cluster) {
 		finish := c.startSlowMove("unclean.leader.election.enable=true")
 		c.Node(2).Stop()
@@ -68,6 +70,7 @@ func TestMoveFaults_ANewPlanDuringARestartElectsNoPartialCopy(t *testing.T) {
 }
 
 func TestMoveFaults_AnOperatorCanElectAPartialCopy(t *testing.T) {
+	t.Parallel()
 	onBrokersTwoToFour(t, func(t *testing.T, c *Cluster) {
 		c.startSlowMove("unclean.leader.election.enable=true")
 		c.Node(2).Stop()
@@ -79,6 +82,7 @@ func TestMoveFaults_AnOperatorCanElectAPartialCopy(t *testing.T) {
 }
 
 func TestMoveFaults_APartialCopyDoesNotRaiseTheMinimumISR(t *testing.T) {
+	t.Parallel()
 	onBrokersTwoToFour(t, func(t *testing.T, c *Cluster) {
 		finish := c.startSlowMove("min.insync.replicas=2")
 		producer := c.Producer(kgo.DisableIdempotentWrite(), kgo.RecordRetries(1))
@@ -95,6 +99,7 @@ func TestMoveFaults_APartialCopyDoesNotRaiseTheMinimumISR(t *testing.T) {
 }
 
 func TestMoveFaults_APlanMayKeepAStoppedBrokerButNotAddOne(t *testing.T) {
+	t.Parallel()
 	onBrokersTwoToFour(t, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("kept", []int32{2, 3})
 		c.CreateTopicOn("added", []int32{2})

@@ -33,6 +33,7 @@ func rotateNames(c *Cluster, nodes ...*Node) (correct func()) {
 }
 
 func TestStaleNames_QuorumFormsOnceTheyAreRight(t *testing.T) {
+	t.Parallel()
 	for _, dynamic := range []bool{false, true} {
 		Run(t, Config{Combined: 3, Brokers: 1, Dynamic: dynamic}, func(_ *testing.T, c *Cluster) {
 			for _, n := range c.Nodes {
@@ -51,6 +52,7 @@ func TestStaleNames_QuorumFormsOnceTheyAreRight(t *testing.T) {
 }
 
 func TestStaleNames_ReplicationAndMarkersResume(t *testing.T) {
+	t.Parallel()
 	for _, config := range []Config{{Controllers: 1, Brokers: 3}, {ZooKeepers: 1, Brokers: 3}} {
 		Run(t, config, func(t *testing.T, c *Cluster) {
 			c.CreateTopic("t", 3, 3, "min.insync.replicas=3")
@@ -79,6 +81,7 @@ func TestStaleNames_ReplicationAndMarkersResume(t *testing.T) {
 }
 
 func TestStaleNames_RequestsDoNotReachAnotherCluster(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
 		other := c.Add(1, Combined, "controller.quorum.voters=1@node3:9093")
 		other.Format.ClusterID = storage.NewID().String()
@@ -96,6 +99,7 @@ func TestStaleNames_RequestsDoNotReachAnotherCluster(t *testing.T) {
 }
 
 func TestBootstrapName_ThatLeadsToTheNodeItselfFirst(t *testing.T) {
+	t.Parallel()
 	config := Config{Controllers: 1, Dynamic: true, Properties: []string{"controller.quorum.auto.join.enable=true"}}
 	Run(t, config, func(_ *testing.T, c *Cluster) {
 		joiner := c.Add(2, Controller, "controller.quorum.bootstrap.servers=controllers:9093")
@@ -106,6 +110,7 @@ func TestBootstrapName_ThatLeadsToTheNodeItselfFirst(t *testing.T) {
 }
 
 func TestMovedVoters_FormAQuorumAtTheConfiguredAddresses(t *testing.T) {
+	t.Parallel()
 	const listed = "controller.quorum.bootstrap.servers=new1:9093,new2:9093,new3:9093"
 	for name, tc := range map[string]struct {
 		hosts    [3]string
@@ -141,6 +146,7 @@ func TestMovedVoters_FormAQuorumAtTheConfiguredAddresses(t *testing.T) {
 }
 
 func TestAutoJoin_WhenAnotherVoterHasTheOldAddress(t *testing.T) {
+	t.Parallel()
 	config := Config{Controllers: 3, Dynamic: true, Properties: []string{"controller.quorum.auto.join.enable=true"}}
 	Run(t, config, func(_ *testing.T, c *Cluster) {
 		n := c.Node(3)
@@ -154,6 +160,7 @@ func TestAutoJoin_WhenAnotherVoterHasTheOldAddress(t *testing.T) {
 
 // All connections between the controller and the brokers pass one proxy.
 func TestProxyRestart_FencesNobody(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
 		c.CreateTopic("t", 1, 2)
 		before := c.AwaitPartition("t", 0, func(Partition) bool { return true })
@@ -172,6 +179,7 @@ func TestProxyRestart_FencesNobody(t *testing.T) {
 }
 
 func TestVoterWithoutTheControllerRole_IsNotReadyUntilItIsRemoved(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 3, Dynamic: true}, func(t *testing.T, c *Cluster) {
 		n := c.Node(3)
 		n.Stop()
@@ -185,6 +193,7 @@ func TestVoterWithoutTheControllerRole_IsNotReadyUntilItIsRemoved(t *testing.T) 
 }
 
 func TestRemoveVoter_IsRefusedIfTheRestHasNoLiveMajority(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 3, Brokers: 1, Dynamic: true}, func(t *testing.T, c *Cluster) {
 		via, leader := c.Node(4), c.ActiveController()
 		live, dead := c.Except(via, leader)[0], c.Except(via, leader)[1]
@@ -200,6 +209,7 @@ func TestRemoveVoter_IsRefusedIfTheRestHasNoLiveMajority(t *testing.T) {
 // KAFKA-20661. A rolling restart must stop at the first such voter: with a majority of them, the next
 // election ends the quorum.
 func TestVoterAtAnUnreachableAdvertisedAddressIsNotReady(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 3, Dynamic: true}, func(t *testing.T, c *Cluster) {
 		n := c.Except(c.ActiveController())[0]
 		n.Stop()
@@ -217,6 +227,7 @@ func TestVoterAtAnUnreachableAdvertisedAddressIsNotReady(t *testing.T) {
 }
 
 func TestVoterAddedAgainUnderAnotherNameBecomesReady(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 3, Brokers: 1, Dynamic: true}, func(t *testing.T, c *Cluster) {
 		via := c.Node(4)
 		n := c.Except(c.ActiveController(), via)[0]

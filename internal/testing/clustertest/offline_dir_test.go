@@ -18,6 +18,7 @@ var twoLogDirs = []string{"log.dirs=/one,/two", "metadata.log.dir=/metadata"}
 // The only lost change is a config, which nothing but the history file shows. The copy in /one is outdated at
 // the first refusal, and is of the lost history after the acceptance.
 func TestRollback_IsFoundAfterADirectoryRefusedWrites(t *testing.T) {
+	t.Parallel()
 	for name, config := range map[string]Config{
 		"kraft":     {Controllers: 1, Brokers: 1, Properties: twoLogDirs},
 		"zookeeper": {ZooKeepers: 1, Brokers: 1, Properties: twoLogDirs[:1]},
@@ -55,6 +56,7 @@ func TestRollback_IsFoundAfterADirectoryRefusedWrites(t *testing.T) {
 
 // The record that the starts without /one begin in /two knows nothing of the earlier producer ids and configs.
 func TestRollback_RecordOfAReturningDirectoryCounts(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 1, Properties: twoLogDirs}, func(t *testing.T, c *Cluster) {
 		store, n := metadataStoreOf(c), c.Node(2)
 		backup := store.backup()
@@ -81,6 +83,7 @@ func TestRollback_RecordOfAReturningDirectoryCounts(t *testing.T) {
 }
 
 func TestOfflineDirectory_ReplicaAssignedWhileDownIsCreated(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 2, Properties: twoLogDirs}, func(t *testing.T, c *Cluster) {
 		n := c.Node(2)
 		n.Stop()
@@ -105,6 +108,7 @@ func TestOfflineDirectory_ReplicaAssignedWhileDownIsCreated(t *testing.T) {
 // The broker takes a record in /one, and the controller never learns of that directory. No other replica
 // is running, so that log may be the last copy.
 func TestOfflineDirectory_UnreportedReplicaIsNotCreatedAgain(t *testing.T) {
+	t.Parallel()
 	for how, stop := range map[string]func(*Cluster, *Node){
 		"kill":      func(_ *Cluster, n *Node) { n.Kill() },
 		"power cut": func(c *Cluster, n *Node) { c.PowerOff(LoseUnsynced, n) },
@@ -137,6 +141,7 @@ func TestOfflineDirectory_UnreportedReplicaIsNotCreatedAgain(t *testing.T) {
 
 // Both replicas lose power, and only node 2 has synced the record, in /one. Its next start is interrupted.
 func TestOfflineDirectory_InterruptedStartAfterAPowerCutCreatesNoSecondLog(t *testing.T) {
+	t.Parallel()
 	for how, interrupt := range map[string]func(*Node){
 		"kill":      (*Node).Kill,
 		"terminate": func(n *Node) { n.Terminate(); _ = n.AwaitExit() },
@@ -181,6 +186,7 @@ func TestOfflineDirectory_InterruptedStartAfterAPowerCutCreatesNoSecondLog(t *te
 
 // The record in /one is older than the backup. Only the one that was begun in /two shows the lost config.
 func TestRollback_ReturningDirectoryHidesNothing(t *testing.T) {
+	t.Parallel()
 	for name, config := range map[string]Config{
 		"kraft":     {Controllers: 1, Brokers: 1, Properties: twoLogDirs},
 		"zookeeper": {ZooKeepers: 1, Brokers: 1, Properties: twoLogDirs[:1]},

@@ -5,6 +5,7 @@ import "testing"
 // After a power loss, only the journal has the last records. A start must not discard it while their segment
 // is away.
 func TestOfflineReplica_KeepsTheRecordsThatOnlyTheJournalHas(t *testing.T) {
+	t.Parallel()
 	for name, accident := range map[string]fileAccident{
 		"lost segment":   renameByAccident(firstSegment, "/segment"),
 		"lost folder":    renameByAccident("/data/t-0", "/folder"),

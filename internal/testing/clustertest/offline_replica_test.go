@@ -65,6 +65,7 @@ func cutLastBatch(c *Cluster, n *Node) func() {
 }
 
 func TestOfflineReplica_StopsNothingElseUntilItIsResolved(t *testing.T) {
+	t.Parallel()
 	for name, accident := range map[string]fileAccident{
 		"lost end":       cutLastBatch,
 		"lost segment":   renameByAccident(firstSegment, "/segment"),
@@ -137,6 +138,7 @@ func checkOfflineReplica(t *testing.T, c *Cluster, accident fileAccident, remedy
 
 // The controller takes the offline replica out of the ISR, which must not make the outdated one look complete.
 func TestOfflineReplica_OutdatedReplicaDoesNotReplaceIt(t *testing.T) {
+	t.Parallel()
 	runWithMetadataStore(t, func(t *testing.T, c *Cluster, _ metadataStore, brokers []*Node) {
 		n, outdated := brokers[0], brokers[1]
 		deleteTAndWait(c)
@@ -162,6 +164,7 @@ func TestOfflineReplica_OutdatedReplicaDoesNotReplaceIt(t *testing.T) {
 
 // The broker that starts first becomes the only member of the ISR, so it must catch up from the other.
 func TestOfflineReplica_NotIfAStoppedMemberOfTheISRHasTheRecords(t *testing.T) {
+	t.Parallel()
 	runWithMetadataStore(t, func(t *testing.T, c *Cluster, _ metadataStore, brokers []*Node) {
 		c.Produce("t", 0, "a")
 		time.Sleep(time.Minute)
@@ -178,6 +181,7 @@ func TestOfflineReplica_NotIfAStoppedMemberOfTheISRHasTheRecords(t *testing.T) {
 
 // The operator changes the folder while the node runs, and then gives up the topic.
 func TestOfflineReplica_NameIsFreeAfterADeletion(t *testing.T) {
+	t.Parallel()
 	moveAway := renameByAccident("/data/t-0", "/folder")
 	for name, start := range map[string]func(*Cluster, *Node){
 		"restored": func(c *Cluster, n *Node) {

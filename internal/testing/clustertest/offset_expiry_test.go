@@ -36,6 +36,7 @@ func streamsHeartbeatOn(c *Cluster, topic string, epoch int32) int32 {
 }
 
 func TestOffsetRetentionStartsWhenTheSubscriberLeaves(t *testing.T) {
+	t.Parallel()
 	config := Config{Combined: 1, Properties: []string{
 		"offsets.retention.minutes=1", "offsets.retention.check.interval.ms=1000",
 	}}

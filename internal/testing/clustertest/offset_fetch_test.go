@@ -26,6 +26,7 @@ func fetchOffsetOnce(t *testing.T, n *Node, version int16) *kmsg.OffsetFetchResp
 }
 
 func TestOffsetFetchNeedsNoFollower(t *testing.T) {
+	t.Parallel()
 	Run(t, coordinatorCluster, func(t *testing.T, c *Cluster) {
 		placeCoordinators(c)
 		commitOffset(c, "", -1, 7)
@@ -42,6 +43,7 @@ func TestOffsetFetchNeedsNoFollower(t *testing.T) {
 }
 
 func TestOffsetFetchAsksEachPartitionToRetry(t *testing.T) {
+	t.Parallel()
 	Run(t, coordinatorCluster, func(t *testing.T, c *Cluster) {
 		placeCoordinators(c)
 		want := kerr.NotCoordinator.Code

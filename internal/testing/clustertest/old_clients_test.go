@@ -77,6 +77,7 @@ func (c *Cluster) wantRecordsAs(release *kversion.Versions, want []string) {
 }
 
 func TestOldClients_AreServedUntilTheUpgradeOrWithTheSetting(t *testing.T) {
+	t.Parallel()
 	runAsKafka3(t, "", func(t *testing.T, c *Cluster) {
 		ctx, broker := t.Context(), c.Node(2).Addr()
 		v0 := c.pinnedClient(broker, 0)
@@ -118,6 +119,7 @@ func TestOldClients_AreServedUntilTheUpgradeOrWithTheSetting(t *testing.T) {
 }
 
 func TestOldClients_ExchangeRecordsInKRaftMode(t *testing.T) {
+	t.Parallel()
 	runAsKafka3(t, "", func(t *testing.T, c *Cluster) {
 		c.CreateTopic("t", 1, 1)
 		releases := []*kversion.Versions{kversion.V0_8_2(), kversion.V0_9_0(), kversion.V0_10_2(), kversion.Stable()}
@@ -134,6 +136,7 @@ func TestOldClients_ExchangeRecordsInKRaftMode(t *testing.T) {
 }
 
 func TestOldClients_ReadRemoteSegments(t *testing.T) {
+	t.Parallel()
 	properties := append([]string{keepOldVersions + "=true"}, tieringProperties...)
 	Run(t, Config{Controllers: 1, Brokers: 3, Properties: properties}, func(_ *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2}, "remote.storage.enable=true", "local.retention.ms=1000")
@@ -150,6 +153,7 @@ func TestOldClients_ReadRemoteSegments(t *testing.T) {
 }
 
 func TestOldClients_OffsetsOfVersion0NeedZooKeeper(t *testing.T) {
+	t.Parallel()
 	runAsKafka3(t, "", func(t *testing.T, c *Cluster) {
 		c.CreateTopic("t", 1, 1)
 		v0 := c.pinnedClient(c.Node(2).Addr(), 0)
@@ -170,6 +174,7 @@ func TestOldClients_OffsetsOfVersion0NeedZooKeeper(t *testing.T) {
 
 // Only the broker has the setting, so its controller advertises what one of Kafka 4 does.
 func TestOldClients_ReachAControllerWithoutOldVersions(t *testing.T) {
+	t.Parallel()
 	properties := []string{
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 		"allow.everyone.if.no.acl.found=true",

@@ -11,6 +11,7 @@ import (
 )
 
 func TestOldClients_KeepTheTopicSettingsOfKafka3UntilTheUpgrade(t *testing.T) {
+	t.Parallel()
 	runAsKafka3(t, "", func(t *testing.T, c *Cluster) {
 		c.CreateTopic("open", 1, 1, "segment.bytes=10000", "message.format.version=2.8")
 		c.CreateTopic("limited", 1, 1, "message.timestamp.difference.max.ms=1000")

@@ -46,6 +46,7 @@ var onePartitionEach = []string{
 }
 
 func TestInternalTopicsStayAsTheOperatorLeftThem(t *testing.T) {
+	t.Parallel()
 	for name, brokers := range map[string]int{"grown from one node": 1, "created in a cluster": 3} {
 		for _, kept := range [][]int32{{2, 3}, {2}} {
 			t.Run(fmt.Sprint(name, kept), func(t *testing.T) {
@@ -67,6 +68,7 @@ func TestInternalTopicsStayAsTheOperatorLeftThem(t *testing.T) {
 }
 
 func TestInternalTopicsStopGrowingWhenTheOperatorRemovesAReplica(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 1, Properties: onePartitionEach}, func(_ *testing.T, c *Cluster) {
 		c.Eventually(func(ctx context.Context) error { return findCoordinators(ctx, c.Node(2)) })
 		c.Add(3, Broker).Start()
@@ -78,6 +80,7 @@ func TestInternalTopicsStopGrowingWhenTheOperatorRemovesAReplica(t *testing.T) {
 
 // Earlier releases wrote no record of the growth.
 func TestInternalTopicsGrowOntoBrokersThatJoinedWhileTheFirstWasDown(t *testing.T) {
+	t.Parallel()
 	for _, recorded := range []bool{true, false} {
 		Run(t, Config{Controllers: 1, Brokers: 1, Properties: onePartitionEach}, func(_ *testing.T, c *Cluster) {
 			first := c.Node(2)
@@ -94,6 +97,7 @@ func TestInternalTopicsGrowOntoBrokersThatJoinedWhileTheFirstWasDown(t *testing.
 }
 
 func TestInternalTopicsKeepGrowingAfterAnUpgradeDuringAReassignment(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 1, Properties: onePartitionEach}, func(_ *testing.T, c *Cluster) {
 		first := c.Node(2)
 		c.Eventually(func(ctx context.Context) error { return findCoordinators(ctx, first) })
@@ -111,6 +115,7 @@ func TestInternalTopicsKeepGrowingAfterAnUpgradeDuringAReassignment(t *testing.T
 }
 
 func TestCordonDoesNotWaitForAHeartbeat(t *testing.T) {
+	t.Parallel()
 	rare := []string{"broker.heartbeat.interval.ms=40000", "broker.session.timeout.ms=120000"}
 	Run(t, Config{Combined: 1, Properties: rare}, func(t *testing.T, c *Cluster) {
 		admin := c.Admin()
@@ -127,6 +132,7 @@ func TestCordonDoesNotWaitForAHeartbeat(t *testing.T) {
 }
 
 func TestFirstGroupDuringARollingRestart(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 3}, func(_ *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{4, 2, 3}) // Only a broker that leads goes through a controlled shutdown.
 		c.Node(4).Stop()

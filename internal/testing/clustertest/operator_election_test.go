@@ -19,6 +19,7 @@ func forceElection(c *Cluster) {
 // The manual promises that the operator's election loses nothing if only the power has failed. Node 5 lacks
 // a, and starts first after the second cut, so unclean.leader.election.enable would lose that record.
 func TestCatchUp_OperatorLosesNothingAfterAPowerLossThatToreAWrite(t *testing.T) {
+	t.Parallel()
 	for name, secondCut := range map[string]bool{"one cut": false, "a second cut after the election": true} {
 		t.Run(name, func(t *testing.T) {
 			Run(t, Config{Controllers: 1, Brokers: 4}, func(t *testing.T, c *Cluster) {
@@ -57,6 +58,7 @@ func TestCatchUp_OperatorLosesNothingAfterAPowerLossThatToreAWrite(t *testing.T)
 // Node 2 keeps unreplicated records of a transaction that node 3 aborts. The marker is then deleted, so node
 // 4 starts over with an empty log, and has no epoch with which to reject those records.
 func TestCatchUp_OperatorDoesNotReviveAbortedRecords(t *testing.T) {
+	t.Parallel()
 	properties := []string{"offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1"}
 	Run(t, Config{Controllers: 1, Brokers: 4, Properties: properties}, func(t *testing.T, c *Cluster) {
 		restartBrokersWith(c, syncEveryRecord)

@@ -12,6 +12,7 @@ import (
 
 // Tutorials build a cluster by changing only the ids and addresses in the sample file.
 func TestOperator_SampleConfigurationReplicatesOffsets(t *testing.T) {
+	t.Parallel()
 	sample, err := os.ReadFile("../../../packaging/config/server.properties")
 	if err != nil {
 		t.Fatal(err)
@@ -25,6 +26,7 @@ func TestOperator_SampleConfigurationReplicatesOffsets(t *testing.T) {
 
 // If it were ready, replacing the next node's disk would end the quorum for good.
 func TestOperator_WipedVoterIsNotReady(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 3, Dynamic: true}, func(_ *testing.T, c *Cluster) {
 		n := c.Node(2)
 		n.Wipe()
@@ -34,6 +36,7 @@ func TestOperator_WipedVoterIsNotReady(t *testing.T) {
 }
 
 func TestOperator_IgnoredDefaultsAreLogged(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
 		n := c.Add(3, Broker, "min.insync.replicas=2", "default.replication.factor=2")
 		n.Start()
@@ -46,6 +49,7 @@ func TestOperator_IgnoredDefaultsAreLogged(t *testing.T) {
 }
 
 func TestOperator_ConsumerRevealsDamage(t *testing.T) {
+	t.Parallel()
 	config := Config{Combined: 3, Properties: []string{"kalda.log.scrub.bytes.per.second=0"}}
 	Run(t, config, func(t *testing.T, c *Cluster) {
 		values := fillReplicas(c)
@@ -62,6 +66,7 @@ func TestOperator_ConsumerRevealsDamage(t *testing.T) {
 }
 
 func TestOperator_AutoCreatedTopicsGetTheControllersDefaults(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 2, Stopped: true}, func(t *testing.T, c *Cluster) {
 		c.Node(1).Properties = append(c.Node(1).Properties, "default.replication.factor=2", "num.partitions=2")
 		c.Start()
@@ -76,6 +81,7 @@ func TestOperator_AutoCreatedTopicsGetTheControllersDefaults(t *testing.T) {
 // The script that set up the first node runs again on its new disk. If the node went on to follow the real
 // leader, it would keep its own first records in place of the cluster's.
 func TestOperator_WipedVoterFormattedAsStandaloneStops(t *testing.T) {
+	t.Parallel()
 	for name, cutOff := range map[string]bool{"before it leads": false, "after it has led": true} {
 		t.Run(name, func(t *testing.T) {
 			Run(t, Config{Combined: 3, Dynamic: true}, func(t *testing.T, c *Cluster) {

@@ -10,6 +10,7 @@ import (
 )
 
 func TestOnlyTheConnectionLimitChangesThroughAnotherBroker(t *testing.T) {
+	t.Parallel()
 	for _, config := range []Config{{Combined: 1, Brokers: 1}, {ZooKeepers: 1, Brokers: 2}} {
 		Run(t, config, func(t *testing.T, c *Cluster) {
 			time.Sleep(time.Second)

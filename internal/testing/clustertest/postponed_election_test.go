@@ -31,6 +31,7 @@ func loseISRBesideUnopenedLog(c *Cluster) {
 }
 
 func TestPostponedLog_DoesNotWinAnUncleanElection(t *testing.T) {
+	t.Parallel()
 	for name, elect := range map[string]func(*testing.T, *Cluster){
 		"operator": func(_ *testing.T, c *Cluster) { electUncleanlyOnce(c) },
 		"config":   allowUncleanElection,
@@ -51,6 +52,7 @@ func TestPostponedLog_DoesNotWinAnUncleanElection(t *testing.T) {
 }
 
 func TestPostponedLog_OfTheLastLeaderAllowsAnUncleanElection(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3, 4})
 		c.Produce("t", 0, "a")
@@ -66,6 +68,7 @@ func TestPostponedLog_OfTheLastLeaderAllowsAnUncleanElection(t *testing.T) {
 }
 
 func TestPostponedLog_OfTheLastLeaderLeadsWhenItOpens(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3, 4})
 		c.Node(4).Stop()

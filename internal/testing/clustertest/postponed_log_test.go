@@ -28,6 +28,7 @@ func restartWithUnopenedLog(c *Cluster, n *Node, cause error) {
 }
 
 func TestPostponedLog_OpensWhenTheErrorEnds(t *testing.T) {
+	t.Parallel()
 	for _, cause := range []error{syscall.ENOSPC, syscall.EMFILE} {
 		for _, replicas := range [][]int32{{2}, {2, 3}, {3, 2}} {
 			t.Run(fmt.Sprint(cause, replicas), func(t *testing.T) {
@@ -55,6 +56,7 @@ func TestPostponedLog_OpensWhenTheErrorEnds(t *testing.T) {
 }
 
 func TestPostponedLog_IsDeletedWithItsTopic(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		n := c.Node(2)
 		c.CreateTopicOn("t", []int32{2})
@@ -85,6 +87,7 @@ func holdLateOpen(c *Cluster, n *Node) (resume func()) {
 }
 
 func TestPostponedLog_TakesAConfigThatChangesWhileItOpens(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		n := c.Node(2)
 		c.CreateTopicOn("t", []int32{2}, "retention.ms=600000")
@@ -103,6 +106,7 @@ func TestPostponedLog_TakesAConfigThatChangesWhileItOpens(t *testing.T) {
 }
 
 func TestPostponedLog_HoldsUpNoOtherPartitionWhileItOpens(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		n := c.Node(2)
 		c.CreateTopicOn("t", []int32{2})
@@ -117,6 +121,7 @@ func TestPostponedLog_HoldsUpNoOtherPartitionWhileItOpens(t *testing.T) {
 }
 
 func TestPostponedLog_IsDeletedWhileItOpens(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		n := c.Node(2)
 		c.CreateTopicOn("t", []int32{2})
@@ -134,6 +139,7 @@ func TestPostponedLog_IsDeletedWhileItOpens(t *testing.T) {
 
 // Below min.insync.replicas the high watermark does not advance, so only the checkpoint can restore it.
 func TestPostponedLog_KeepsItsHighWatermark(t *testing.T) {
+	t.Parallel()
 	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
 		n := c.Node(2)
 		c.CreateTopicOn("t", []int32{2, 3}, "min.insync.replicas=2")
@@ -169,6 +175,7 @@ func restartAllWithUnopenedLog(c *Cluster) {
 }
 
 func TestPostponedLog_YieldsToAnEligibleReplica(t *testing.T) {
+	t.Parallel()
 	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
 		restartAllWithUnopenedLog(c)
 		c.Start(c.Node(3), c.Node(4))
@@ -180,6 +187,7 @@ func TestPostponedLog_YieldsToAnEligibleReplica(t *testing.T) {
 }
 
 func TestPostponedLog_LeadsIfTheEligibleReplicaStaysDown(t *testing.T) {
+	t.Parallel()
 	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
 		restartAllWithUnopenedLog(c)
 		c.Start(c.Node(4))
@@ -190,6 +198,7 @@ func TestPostponedLog_LeadsIfTheEligibleReplicaStaysDown(t *testing.T) {
 }
 
 func TestPostponedLog_OfACoordinator(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		n := c.Node(2)
 		c.CreateTopicOn("__consumer_offsets", []int32{2}, "cleanup.policy=compact")

@@ -50,6 +50,7 @@ func produceWithOwnKey(c *Cluster, value string) {
 }
 
 func TestPostponedLog_OfAnInterruptedMoveDoesNotStopTheNextStart(t *testing.T) {
+	t.Parallel()
 	interruptMoveOfLastReplica(t, vfs.OpRemove, "delete", func(t *testing.T, c *Cluster, n *Node) {
 		n.Launch()
 		n.Faults().Fail(vfs.OpOpen, "t-0/00000000000000000000.index", 1,
@@ -64,6 +65,7 @@ func TestPostponedLog_OfAnInterruptedMoveDoesNotStopTheNextStart(t *testing.T) {
 }
 
 func TestLogDirs_InterruptedMoveStartsOnceItsSourceIsRepaired(t *testing.T) {
+	t.Parallel()
 	interruptMoveOfLastReplica(t, vfs.OpRemove, "delete", func(t *testing.T, c *Cluster, n *Node) {
 		repair := withoutDir(c, n, "/one")
 		time.Sleep(time.Minute)
@@ -75,6 +77,7 @@ func TestLogDirs_InterruptedMoveStartsOnceItsSourceIsRepaired(t *testing.T) {
 }
 
 func TestLogDirs_CompleteCopyOfACompactedLogOutlastsAStartWithoutItsSource(t *testing.T) {
+	t.Parallel()
 	interruptMoveOfLastReplica(t, vfs.OpOpen, "compact", func(t *testing.T, c *Cluster, n *Node) {
 		withoutDir(c, n, "/one")
 		time.Sleep(time.Minute)

@@ -64,6 +64,7 @@ func (r powerLossRun) restore() {
 }
 
 func TestPowerLossOfOneNodeAtATimeLosesNothing(t *testing.T) {
+	t.Parallel()
 	runSeeds(t, Config{Combined: 3}, func(_ *testing.T, r powerLossRun) {
 		for _, prelude := range r.random.Perm(6) {
 			victim := r.Nodes[r.random.IntN(3)]
@@ -94,6 +95,7 @@ func TestPowerLossOfOneNodeAtATimeLosesNothing(t *testing.T) {
 }
 
 func TestPowerLossOfANodeThatCatchesUpLosesNothing(t *testing.T) {
+	t.Parallel()
 	runSeeds(t, Config{Combined: 3}, func(_ *testing.T, r powerLossRun) {
 		victim := r.Nodes[r.random.IntN(3)]
 		for range 12 {
@@ -108,6 +110,7 @@ func TestPowerLossOfANodeThatCatchesUpLosesNothing(t *testing.T) {
 
 // The last replica in the ISR loses its log's end, or its disk. An eligible leader replica takes over (KIP-966).
 func TestPowerLossOfTheLastInSyncReplicaLosesNothing(t *testing.T) {
+	t.Parallel()
 	runSeeds(t, Config{Controllers: 1, Brokers: 3}, func(_ *testing.T, r powerLossRun) {
 		for _, wipe := range []bool{false, true} {
 			last := r.Nodes[1+r.random.IntN(3)]
@@ -125,6 +128,7 @@ func TestPowerLossOfTheLastInSyncReplicaLosesNothing(t *testing.T) {
 }
 
 func TestPowerLossOfAllNodesLosesNothingThatWasFlushed(t *testing.T) {
+	t.Parallel()
 	config := Config{Combined: 3, Properties: []string{"kalda.durability=sync"}}
 	runSeeds(t, config, func(_ *testing.T, r powerLossRun) {
 		for range 3 {
@@ -138,6 +142,7 @@ func TestPowerLossOfAllNodesLosesNothingThatWasFlushed(t *testing.T) {
 
 // Without flushing, recent records may go. The cluster still comes back by itself, with equal replicas.
 func TestPowerLossOfAllNodesLeavesEqualReplicas(t *testing.T) {
+	t.Parallel()
 	runSeeds(t, Config{Combined: 3}, func(t *testing.T, r powerLossRun) {
 		r.linger()
 		r.cutPower(r.Nodes...)
@@ -153,6 +158,7 @@ func TestPowerLossOfAllNodesLeavesEqualReplicas(t *testing.T) {
 
 // The canary: the workload's check must notice a loss.
 func TestWorkloadNoticesLostRecords(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1}, func(t *testing.T, c *Cluster) {
 		c.CreateTopic("t", 1, 1)
 		load := c.StartWorkload("t", 1)

@@ -64,6 +64,7 @@ func (p *pipelinedProducer) expect(topic string, code kerr.Code, offset int64) {
 }
 
 func TestProduceAppendsAheadAndAnswersInOrder(t *testing.T) {
+	t.Parallel()
 	runWithStalledFollowers(t, func(t *testing.T, p *pipelinedProducer) {
 		p.send("t", "late", -1, time.Second)
 		p.send("t", "all", -1, time.Minute)
@@ -82,6 +83,7 @@ func TestProduceAppendsAheadAndAnswersInOrder(t *testing.T) {
 
 // The high watermark passes the offsets of the waiting requests, but with another leader's records.
 func TestProduceIsNotAcknowledgedByAnotherLeadersRecords(t *testing.T) {
+	t.Parallel()
 	runWithStalledFollowers(t, func(t *testing.T, p *pipelinedProducer) {
 		p.send("t", "lost", -1, Patience)
 		p.send("t", "lost too", -1, Patience)

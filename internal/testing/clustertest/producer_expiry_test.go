@@ -10,6 +10,7 @@ import (
 )
 
 func TestProducerOfOldRecordsExpiresByItsLastWrite(t *testing.T) {
+	t.Parallel()
 	config := Config{Controllers: 1, Brokers: 2, Properties: []string{
 		"producer.id.expiration.ms=1200000", "producer.id.expiration.check.interval.ms=5000", "log.retention.ms=-1",
 	}}

@@ -10,6 +10,7 @@ import (
 )
 
 func TestInitProducerID_WithoutAQuorumIsRetriable(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
 		broker := c.Client().SeedBrokers()[0]
 		initProducer := func() kerr.Code {

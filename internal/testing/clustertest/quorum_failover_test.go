@@ -22,6 +22,7 @@ func (c *Cluster) topicLedBy(n *Node) (followers []int32) {
 
 // Times are on the virtual clock. A session lasts 9 s from a heartbeat that is at most 2 s old.
 func TestFailoverWaitsForTheSessionOnlyAfterSilence(t *testing.T) {
+	t.Parallel()
 	powerOff := func(n *Node) { n.cluster.PowerOff(KeepUnsynced, n) }
 	restart := func(n *Node) { n.Kill(); n.Start() }
 	for name, tc := range map[string]struct {
@@ -58,6 +59,7 @@ func TestFailoverWaitsForTheSessionOnlyAfterSilence(t *testing.T) {
 }
 
 func TestAWholeClusterRestartsWithoutWaitingForOldSessions(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 3}, func(t *testing.T, c *Cluster) {
 		c.CreateTopic("t", 1, 3)
 		c.PowerOff(KeepUnsynced, c.Nodes...)
@@ -69,6 +71,7 @@ func TestAWholeClusterRestartsWithoutWaitingForOldSessions(t *testing.T) {
 }
 
 func TestAWholeClusterRestartsWithoutAnyOneNode(t *testing.T) {
+	t.Parallel()
 	for _, tc := range []struct{ release, minISR string }{{"", "1"}, {"", "2"}, {"3.9", "2"}} { // 3.9 lacks ELR
 		for missing := range 3 {
 			t.Run(fmt.Sprint(tc.release, "/", tc.minISR, "/", missing), func(t *testing.T) {
@@ -97,6 +100,7 @@ func TestAWholeClusterRestartsWithoutAnyOneNode(t *testing.T) {
 
 // The first broker to return must not remain the only candidate for a log that it cannot serve.
 func TestAWholeClusterRestartsWithAFailedDirectory(t *testing.T) {
+	t.Parallel()
 	for _, mode := range []string{modeELR, modeNoELR} {
 		runInMode(t, mode, func(t *testing.T, c *Cluster) {
 			first := c.Node(2)
@@ -126,6 +130,7 @@ func TestAWholeClusterRestartsWithAFailedDirectory(t *testing.T) {
 
 // The broker that crashed last must remain the candidate, as it does when both sessions time out.
 func TestACrashLeavesNoISRToABrokerThatFellSilentBefore(t *testing.T) {
+	t.Parallel()
 	for _, mode := range []string{modeELR, modeNoELR} {
 		runInMode(t, mode, func(t *testing.T, c *Cluster) {
 			c.CreateTopicOn("t", []int32{3, 4})
@@ -143,6 +148,7 @@ func TestACrashLeavesNoISRToABrokerThatFellSilentBefore(t *testing.T) {
 }
 
 func TestLiveBrokersAreNotFenced(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 3, Brokers: 1}, func(t *testing.T, c *Cluster) {
 		c.Add(5, Broker, "advertised.listeners=PLAINTEXT://node5:1").Start() // always refuses the controllers
 		c.Net.Reset(c.ActiveController().Host, "node4")
@@ -156,6 +162,7 @@ func TestLiveBrokersAreNotFenced(t *testing.T) {
 }
 
 func TestTheOthersTakeOverFromAnImpairedActiveController(t *testing.T) {
+	t.Parallel()
 	for name, tc := range map[string]struct {
 		impair func(n, other *Node)
 		reason string
@@ -184,6 +191,7 @@ func TestTheOthersTakeOverFromAnImpairedActiveController(t *testing.T) {
 }
 
 func TestAMinorityRefusesChangesAndStillStops(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 3}, func(t *testing.T, c *Cluster) {
 		last := c.Except(c.ActiveController())[0]
 		c.PowerOff(KeepUnsynced, c.Except(last)...)
@@ -196,6 +204,7 @@ func TestAMinorityRefusesChangesAndStillStops(t *testing.T) {
 }
 
 func TestARollingRestartThatWaitsForReadinessKeepsTheISRFull(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 3, Brokers: 3, Dynamic: true}, func(t *testing.T, c *Cluster) {
 		c.CreateTopic("t", 1, 3, "min.insync.replicas=2")
 		for _, n := range c.Nodes {
@@ -212,6 +221,7 @@ func TestARollingRestartThatWaitsForReadinessKeepsTheISRFull(t *testing.T) {
 }
 
 func TestAWholeClusterRestartsWithoutABrokerThatDiedWhileItWaited(t *testing.T) {
+	t.Parallel()
 	for _, mode := range []string{modeELR, modeNoELR} {
 		runInMode(t, mode, func(t *testing.T, c *Cluster) {
 			c.CreateTopicOn("t", []int32{2, 3, 4})

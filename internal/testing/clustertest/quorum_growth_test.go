@@ -44,6 +44,7 @@ func (c *Cluster) unpackOnto(n *Node, archive string) {
 // folders, one with controller.quorum.voters=1@localhost:9093 and one without a configuration file. Each
 // holds the topic orders with three records, which the group billing has consumed.
 func TestAReleasedFolderGrowsToThreeNodesAndOutlivesTheFirst(t *testing.T) {
+	t.Parallel()
 	for kind, offsetsPartitions := range map[string]int32{"static": 3, "dev": 50} {
 		t.Run(kind, func(t *testing.T) {
 			Run(t, Config{Combined: 1, Stopped: true}, func(t *testing.T, c *Cluster) {

@@ -111,6 +111,7 @@ func (n *Node) awaitReadiness(reason string) {
 
 // Controllers register from metadata.version 3.7 on, and a further update needs all their registrations.
 func TestFeatureUpdateRightAfterControllersBeginToRegister(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 3, Brokers: 1, Stopped: true}, func(t *testing.T, c *Cluster) {
 		for _, n := range c.Nodes {
 			n.Format.Release = "3.6"
@@ -125,6 +126,7 @@ func TestFeatureUpdateRightAfterControllersBeginToRegister(t *testing.T) {
 }
 
 func TestStaticVotersBecomeDynamicAndTheLeaderIsReplaced(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 3, Brokers: 1}, func(t *testing.T, c *Cluster) {
 		via, old := c.Node(4), c.ActiveController()
 		joiner := c.Add(5, Controller, "controller.quorum.voters=", "controller.quorum.bootstrap.servers=node1:9093")
@@ -145,6 +147,7 @@ func TestStaticVotersBecomeDynamicAndTheLeaderIsReplaced(t *testing.T) {
 }
 
 func TestAutoJoinReplacesAWipedVoterButNotARunningOne(t *testing.T) {
+	t.Parallel()
 	cfg := Config{Combined: 3, Dynamic: true, Properties: []string{
 		"controller.quorum.auto.join.enable=true", "metadata.log.max.record.bytes.between.snapshots=500",
 	}}
@@ -168,6 +171,7 @@ func TestAutoJoinReplacesAWipedVoterButNotARunningOne(t *testing.T) {
 }
 
 func TestABrokerStopsWhenAnotherHasTakenItsID(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
 		c.Isolate(c.Node(2))
 		c.Add(2, Broker).Start()
@@ -179,6 +183,7 @@ func TestABrokerStopsWhenAnotherHasTakenItsID(t *testing.T) {
 }
 
 func TestOnlyTheNodeWithTheWrongClusterIDStops(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 3, Brokers: 1, Stopped: true}, func(t *testing.T, c *Cluster) {
 		for _, n := range c.Nodes[2:] {
 			n.Format.ClusterID = storage.NewID().String()
@@ -195,6 +200,7 @@ func TestOnlyTheNodeWithTheWrongClusterIDStops(t *testing.T) {
 }
 
 func TestAnyBrokerShowsATopicAsSoonAsItHasCreatedIt(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 3, Brokers: 1}, func(t *testing.T, c *Cluster) {
 		for _, n := range c.Nodes {
 			req := kmsg.NewPtrCreateTopicsRequest()
@@ -209,6 +215,7 @@ func TestAnyBrokerShowsATopicAsSoonAsItHasCreatedIt(t *testing.T) {
 
 // Apache's brokers pass a controller's CreateTopics response on as it is.
 func TestAControllerDescribesConfigs(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
 		create := kmsg.NewPtrCreateTopicsRequest()
 		create.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: "t", NumPartitions: 1, ReplicationFactor: 1}}
@@ -226,6 +233,7 @@ func TestAControllerDescribesConfigs(t *testing.T) {
 
 // The log holds an assignment without node 2, and an older topic of the same name. Neither may be acted on.
 func TestReplayingOldMetadataDeletesNoLog(t *testing.T) {
+	t.Parallel()
 	cfg := Config{Controllers: 1, Brokers: 2, Properties: []string{"controller.quorum.fetch.max.bytes=1"}}
 	Run(t, cfg, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2})
@@ -245,6 +253,7 @@ func TestReplayingOldMetadataDeletesNoLog(t *testing.T) {
 }
 
 func TestAVoterRecoversFromDamagedMetadata(t *testing.T) {
+	t.Parallel()
 	cfg := Config{Combined: 3, Properties: []string{"metadata.log.max.record.bytes.between.snapshots=1000"}}
 	Run(t, cfg, func(t *testing.T, c *Cluster) {
 		c.CreateTopic("t", 1, 3)

@@ -11,6 +11,7 @@ import (
 
 // Default quotas throttle a client on whichever broker leads. They never slow down the brokers' own requests.
 func TestClientQuotasFollowTheLeaderAndSpareReplication(t *testing.T) {
+	t.Parallel()
 	Run(t, coordinatorCluster, func(t *testing.T, c *Cluster) {
 		placeCoordinators(c)
 		askLeader(c, "t", &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{{
@@ -36,6 +37,7 @@ func TestClientQuotasFollowTheLeaderAndSpareReplication(t *testing.T) {
 }
 
 func TestClientQuotasSpareACatchUp(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3}, "min.insync.replicas=2")
 		c.Produce("t", 0, "a")

@@ -43,6 +43,7 @@ func (n *Node) rebuildQuorum(o storage.RebuildOptions, others ...*Node) *storage
 }
 
 func TestRebuild_AfterMostVotersLostTheirDisks(t *testing.T) {
+	t.Parallel()
 	for name, config := range map[string]Config{
 		"dynamic": {Combined: 3, Dynamic: true},
 		"static":  {Combined: 3, Properties: []string{"metadata.log.max.record.bytes.between.snapshots=1000"}},
@@ -78,6 +79,7 @@ func TestRebuild_AfterMostVotersLostTheirDisks(t *testing.T) {
 }
 
 func TestRebuild_AfterAnEmptyMajorityHasLed(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 3}, func(t *testing.T, c *Cluster) {
 		time.Sleep(time.Minute)
 		c.CreateTopicOn("t", []int32{1, 2, 3})
@@ -108,6 +110,7 @@ func TestRebuild_AfterAnEmptyMajorityHasLed(t *testing.T) {
 // The empty majority's log either continues the survivor's, with the same leader and epoch, or has a snapshot
 // of a later epoch.
 func TestRebuild_SurvivorTakesNothingFromAnEmptyMajority(t *testing.T) {
+	t.Parallel()
 	for _, offer := range []string{"records", "snapshot"} {
 		t.Run(offer, func(t *testing.T) {
 			Run(t, Config{Combined: 3, Stopped: true}, func(t *testing.T, c *Cluster) {
@@ -182,6 +185,7 @@ func wantRebuilt(t *testing.T, c *Cluster, o storage.RebuildOptions, want *stora
 }
 
 func TestRebuild_ControllerWithoutABrokerKeepsItsLogFromAnEmptyMajority(t *testing.T) {
+	t.Parallel()
 	for _, remedy := range []string{"rebuild", "join"} {
 		t.Run(remedy, func(t *testing.T) {
 			Run(t, Config{Controllers: 3, Brokers: 1}, func(t *testing.T, c *Cluster) {
@@ -206,6 +210,7 @@ func TestRebuild_ControllerWithoutABrokerKeepsItsLogFromAnEmptyMajority(t *testi
 }
 
 func TestRebuild_FromALogThatAnUnrelatedSnapshotReplaced(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 3, Brokers: 1}, func(t *testing.T, c *Cluster) {
 		before, empty := loseMajority(c), c.Nodes[:2]
 		time.Sleep(3 * time.Minute)
@@ -240,6 +245,7 @@ func TestRebuild_FromALogThatAnUnrelatedSnapshotReplaced(t *testing.T) {
 
 // The brokers have no copy of the metadata log, as after --join, so their start cannot judge their partitions.
 func TestRebuild_ShorterLogsDoNotKeepTheirOldHighWatermark(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
 		const segment = "/data/t-0/00000000000000000000.log"
 		brokers := c.Nodes[1:]
@@ -262,6 +268,7 @@ func TestRebuild_ShorterLogsDoNotKeepTheirOldHighWatermark(t *testing.T) {
 
 // The broker's copy of the metadata log knows the topic, but not yet that the replica was moved here.
 func TestShorterLogThatTheLocalMetadataDoesNotAssignIsInDoubt(t *testing.T) {
+	t.Parallel()
 	for _, loss := range []string{"shorter", "missing", "shorter beside a stray"} {
 		t.Run(loss, func(t *testing.T) {
 			Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
@@ -303,6 +310,7 @@ func TestShorterLogThatTheLocalMetadataDoesNotAssignIsInDoubt(t *testing.T) {
 }
 
 func TestRebuild_BrokerThatIsOlderThanTheLogNeedsNoRegistration(t *testing.T) {
+	t.Parallel()
 	properties := []string{"metadata.log.max.snapshot.interval.ms=15000", "metadata.max.retention.ms=1000"}
 	Run(t, Config{Controllers: 1, Brokers: 3, Properties: properties}, func(t *testing.T, c *Cluster) {
 		known, unregistered := c.Node(2), c.Node(3)
@@ -322,6 +330,7 @@ func TestRebuild_BrokerThatIsOlderThanTheLogNeedsNoRegistration(t *testing.T) {
 }
 
 func TestRebuild_RunningBrokerDeletesNothingForAnUnrelatedSnapshot(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
 		controller, broker := c.Node(1), c.Node(2)
 		c.CreateTopicOn("t", []int32{2})
@@ -347,6 +356,7 @@ func TestRebuild_RunningBrokerDeletesNothingForAnUnrelatedSnapshot(t *testing.T)
 }
 
 func TestRebuild_FromABrokersCopyLosesNothing(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
 		controller, brokers := c.Node(1), c.Nodes[1:]
 		c.CreateTopicOn("t", []int32{2, 3}, "min.insync.replicas=2")
@@ -364,6 +374,7 @@ func TestRebuild_FromABrokersCopyLosesNothing(t *testing.T) {
 }
 
 func TestRebuild_NamesTheTopicsThatARestoredLogLacks(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
 		controller, broker := c.Node(1), c.Node(2)
 		c.CreateTopicOn("t", []int32{2})
@@ -387,6 +398,7 @@ func TestRebuild_NamesTheTopicsThatARestoredLogLacks(t *testing.T) {
 
 // The backup's ISR has broker 2, which stopped just afterwards and so has nothing to object to.
 func TestRebuild_FromABackupKeepsAcknowledgedRecords(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
 		controller, stale, newer := c.Node(1), c.Node(2), c.Node(3)
 		c.CreateTopicOn("t", []int32{2, 3})
@@ -430,6 +442,7 @@ func TestRebuild_FromABackupKeepsAcknowledgedRecords(t *testing.T) {
 
 // A broker that has seen newer metadata is refused at first, so it returns only as fast as its operator.
 func TestRebuild_WaitsForALateReplica(t *testing.T) {
+	t.Parallel()
 	for _, elr := range []string{"0", "1"} {
 		for _, returns := range []bool{true, false} {
 			t.Run(fmt.Sprint("ELR ", elr, ", returns ", returns), func(t *testing.T) {
@@ -468,6 +481,7 @@ func TestRebuild_WaitsForALateReplica(t *testing.T) {
 }
 
 func TestRebuild_StopsAVoterWithANewerLog(t *testing.T) {
+	t.Parallel()
 	for _, remedy := range []string{"join", "rebuild again"} {
 		t.Run(remedy, func(t *testing.T) {
 			Run(t, Config{Combined: 3, Dynamic: true}, func(t *testing.T, c *Cluster) {
@@ -505,6 +519,7 @@ func TestRebuild_StopsAVoterWithANewerLog(t *testing.T) {
 }
 
 func TestRebuild_SurvivesACrashAtEveryFileOperation(t *testing.T) {
+	t.Parallel()
 	config := Config{
 		Combined: 2, Dynamic: true, Properties: []string{"metadata.log.max.record.bytes.between.snapshots=1000"},
 	}

@@ -74,6 +74,7 @@ func (r *refill) finish(t *testing.T) {
 }
 
 func TestRefill_UsesASecondConnectionUnlessTheirNumberIsSet(t *testing.T) {
+	t.Parallel()
 	for extra, properties := range [][]string{0: {"num.replica.fetchers=1"}, 1: nil} {
 		runRefill(t, properties, func(t *testing.T, r *refill) {
 			r.begin(t)
@@ -84,6 +85,7 @@ func TestRefill_UsesASecondConnectionUnlessTheirNumberIsSet(t *testing.T) {
 }
 
 func TestRefill_ContinuesOnOneConnectionAfterAFailure(t *testing.T) {
+	t.Parallel()
 	runRefill(t, nil, func(t *testing.T, r *refill) {
 		r.begin(t)
 		r.Net.Reset(r.follower.Host, r.leader.Host)
@@ -92,6 +94,7 @@ func TestRefill_ContinuesOnOneConnectionAfterAFailure(t *testing.T) {
 }
 
 func TestRefill_EndsIfTheLeaderAcceptsNoSecondConnection(t *testing.T) {
+	t.Parallel()
 	runRefill(t, nil, func(t *testing.T, r *refill) {
 		probe, err := r.Net.Host(r.follower.Host).Dial(t.Context(), r.leader.Addr())
 		r.must(err)
@@ -117,6 +120,7 @@ func TestRefill_EndsIfTheLeaderAcceptsNoSecondConnection(t *testing.T) {
 }
 
 func TestRefill_ReturnsToOneConnectionUnderSteadyWrites(t *testing.T) {
+	t.Parallel()
 	runRefill(t, nil, func(t *testing.T, r *refill) {
 		producer := r.Client(kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite(), kgo.ProducerLinger(0))
 		r.begin(t)

@@ -76,6 +76,7 @@ func removeSegmentAt(n *Node, folder string, index int) {
 }
 
 func TestReplacement_DuringTransactions(t *testing.T) {
+	t.Parallel()
 	const folder = "/data/t-0"
 	topics := map[string]string{
 		"plain":     "",
@@ -125,6 +126,7 @@ func replaceAfterBadSector(n *Node) {
 }
 
 func TestGap_MovesWithItsLog(t *testing.T) {
+	t.Parallel()
 	for index, name := range []string{"oldest", "middle"} {
 		t.Run(name, func(t *testing.T) {
 			Run(t, Config{Controllers: 1, Brokers: 2, Stopped: true}, func(t *testing.T, c *Cluster) {
@@ -155,6 +157,7 @@ func TestGap_MovesWithItsLog(t *testing.T) {
 }
 
 func TestGap_InTheStateOfTransactionsOrShareGroups(t *testing.T) {
+	t.Parallel()
 	for topic, replicas := range map[string][]int32{txnStateTopic: {3, 4, 5}, shareStateTopic: {4, 5, 2}} {
 		for _, index := range []int{0, -2} {
 			t.Run(fmt.Sprint(topic, index), func(t *testing.T) {
@@ -188,6 +191,7 @@ func TestGap_InTheStateOfTransactionsOrShareGroups(t *testing.T) {
 
 // The other replica has the missing records only in the remote tier, or there is no other.
 func TestGap_WhoseRecordsAreRemote(t *testing.T) {
+	t.Parallel()
 	for name, replicas := range map[string][]int32{"one replica": {2}, "two replicas": {2, 3}} {
 		t.Run(name, func(t *testing.T) {
 			runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
@@ -214,6 +218,7 @@ func TestGap_WhoseRecordsAreRemote(t *testing.T) {
 
 // A move cannot read the missing file, and a repair waits for a move.
 func TestReplacement_DuringAMove(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 2, Stopped: true}, func(t *testing.T, c *Cluster) {
 		n, values := c.Node(2), []string{"a", "b", "c", "d"}
 		n.Properties = []string{"log.dirs=/one,/two"}
@@ -234,6 +239,7 @@ func TestReplacement_DuringAMove(t *testing.T) {
 }
 
 func TestGap_WhoseRecordsAreRemoteStopsNoUpload(t *testing.T) {
+	t.Parallel()
 	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
 		c.CreateTopicOn(tiering.MetadataTopic, []int32{4}, "retention.ms=-1")
 		c.CreateTopicOn("t", []int32{2}, "segment.ms=500", "remote.storage.enable=true")

@@ -27,6 +27,7 @@ func wantSteadyISR(t *testing.T, c *Cluster, size, seconds int) {
 }
 
 func TestReplacement_RaisedRetentionIsNoDamage(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		fillSegments(c)
 		n := c.Node(3)
@@ -54,6 +55,7 @@ func TestReplacement_RaisedRetentionIsNoDamage(t *testing.T) {
 
 // The copy is throttled, and the other replicas are lost during it.
 func TestReplacement_TheOldLogStaysInServiceAndEligible(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		fillSegments(c)
 		n := c.Node(3)
@@ -80,6 +82,7 @@ func TestReplacement_TheOldLogStaysInServiceAndEligible(t *testing.T) {
 }
 
 func TestReplacement_NeedsRoomForTheSource(t *testing.T) {
+	t.Parallel()
 	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3}, "segment.ms=1000")
 		for _, v := range []string{incompressible(900_000), "b"} {
@@ -100,6 +103,7 @@ func TestReplacement_NeedsRoomForTheSource(t *testing.T) {
 }
 
 func TestReplacement_PowerFailsAnywhere(t *testing.T) {
+	t.Parallel()
 	for at, crashed := int64(1), true; crashed; at++ {
 		Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
 			c.CreateTopicOn("t", []int32{2, 3}, "segment.ms=500")
@@ -138,6 +142,7 @@ func TestReplacement_PowerFailsAnywhere(t *testing.T) {
 
 // The leader's last record exists nowhere else, so its new log is shorter.
 func TestReplacement_ALeaderLosesItsSegmentWithAnUnreplicatedRecord(t *testing.T) {
+	t.Parallel()
 	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
 		idleTopic(c)
 		c.Net.Partition("node2", "node3")
@@ -154,6 +159,7 @@ func TestReplacement_ALeaderLosesItsSegmentWithAnUnreplicatedRecord(t *testing.T
 }
 
 func TestGap_ACoordinatorWaitsForTheRecordsOrTheOperator(t *testing.T) {
+	t.Parallel()
 	for _, lost := range []bool{false, true} {
 		runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
 			c.CreateTopicOn("t", []int32{4})
@@ -193,6 +199,7 @@ func TestGap_ACoordinatorWaitsForTheRecordsOrTheOperator(t *testing.T) {
 }
 
 func TestGap_ALostAbortMarkerShowsNoAbortedRecord(t *testing.T) {
+	t.Parallel()
 	for name, tc := range map[string]struct {
 		replicas []int32
 		want     []int64
@@ -225,6 +232,7 @@ func TestGap_ALostAbortMarkerShowsNoAbortedRecord(t *testing.T) {
 }
 
 func TestGap_TheFilesOfAnEarlierCompactionHideNone(t *testing.T) {
+	t.Parallel()
 	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3}, "cleanup.policy=compact", "segment.ms=500", "min.compaction.lag.ms=3600000")
 		for _, v := range []string{"a", "b", "c"} {
@@ -242,6 +250,7 @@ func TestGap_TheFilesOfAnEarlierCompactionHideNone(t *testing.T) {
 }
 
 func TestGap_KillsDuringAndAfterRetentionLeaveNone(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
 		n := c.Node(3)
 		n.Stop()
@@ -271,6 +280,7 @@ func TestGap_KillsDuringAndAfterRetentionLeaveNone(t *testing.T) {
 }
 
 func TestReplacement_ReplicasThatLoseTheSameSegmentStayInSync(t *testing.T) {
+	t.Parallel()
 	runInMode(t, modeELR, func(t *testing.T, c *Cluster) {
 		idleTopic(c)
 		c.must(c.Node(2).Disk.Remove(firstSegmentOfT))

@@ -45,6 +45,7 @@ func awaitLeader(c *Cluster, id int32) Partition {
 }
 
 func TestAcknowledgedRecordsSurviveTheLeader(t *testing.T) {
+	t.Parallel()
 	for name, end := range map[string]func(*Cluster, *Node){
 		"stopped":    func(_ *Cluster, n *Node) { n.Stop() },
 		"killed":     func(_ *Cluster, n *Node) { n.Kill() },
@@ -68,6 +69,7 @@ func TestAcknowledgedRecordsSurviveTheLeader(t *testing.T) {
 }
 
 func TestIsolatedLeaderCommitsNothingAndTruncates(t *testing.T) {
+	t.Parallel()
 	Run(t, threeBrokers, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3, 4})
 		c.Produce("t", 0, "a")
@@ -91,6 +93,7 @@ func TestIsolatedLeaderCommitsNothingAndTruncates(t *testing.T) {
 }
 
 func TestLaggingFollowersLeaveAndRejoinTheISR(t *testing.T) {
+	t.Parallel()
 	Run(t, threeBrokers, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3, 4}, "min.insync.replicas=2")
 		c.Net.Block("node4", "node2")
@@ -111,6 +114,7 @@ func TestLaggingFollowersLeaveAndRejoinTheISR(t *testing.T) {
 
 // The last in-sync replica loses its unsynced records. The eligible leader replica has them (KIP-966).
 func TestEligibleReplicaLeadsAfterTheLastISRMemberLosesPower(t *testing.T) {
+	t.Parallel()
 	Run(t, threeBrokers, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3}, "min.insync.replicas=2")
 		c.Produce("t", 0, "a")
@@ -125,6 +129,7 @@ func TestEligibleReplicaLeadsAfterTheLastISRMemberLosesPower(t *testing.T) {
 }
 
 func TestUncleanElectionOnlyWhenEnabled(t *testing.T) {
+	t.Parallel()
 	Run(t, threeBrokers, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3})
 		c.Produce("t", 0, "a")
@@ -147,6 +152,7 @@ func TestUncleanElectionOnlyWhenEnabled(t *testing.T) {
 }
 
 func TestThrottledReassignment(t *testing.T) {
+	t.Parallel()
 	for _, side := range []string{"leader", "follower"} {
 		t.Run(side, func(t *testing.T) {
 			config := threeBrokers
@@ -185,6 +191,7 @@ func TestThrottledReassignment(t *testing.T) {
 
 // The leader waits for a replica from the moment at which it asks the controller to add it to the ISR.
 func TestAThrottleDoesNotHoldBackAReplicaThatHasCaughtUp(t *testing.T) {
+	t.Parallel()
 	for _, side := range []string{"leader", "follower"} {
 		t.Run(side, func(t *testing.T) {
 			Run(t, threeBrokers, func(t *testing.T, c *Cluster) {
@@ -213,6 +220,7 @@ func TestAThrottleDoesNotHoldBackAReplicaThatHasCaughtUp(t *testing.T) {
 }
 
 func TestDeletedRecordsStayDeletedOnEveryReplica(t *testing.T) {
+	t.Parallel()
 	Run(t, threeBrokers, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3, 4})
 		c.Produce("t", 0, "a")
@@ -234,6 +242,7 @@ func TestDeletedRecordsStayDeletedOnEveryReplica(t *testing.T) {
 }
 
 func TestNewReplicaCopiesACompactedLog(t *testing.T) {
+	t.Parallel()
 	Run(t, threeBrokers, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3}, "cleanup.policy=compact", "segment.ms=1000", "min.cleanable.dirty.ratio=0")
 		producer := c.Producer()
@@ -255,6 +264,7 @@ func TestNewReplicaCopiesACompactedLog(t *testing.T) {
 }
 
 func TestConsumerReadsFromTheFollowerInItsRack(t *testing.T) {
+	t.Parallel()
 	runWithRacks(t, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3, 4})
 		c.Produce("t", 0, "a")
@@ -289,6 +299,7 @@ func TestConsumerReadsFromTheFollowerInItsRack(t *testing.T) {
 }
 
 func TestReplicationWithoutFetchSessions(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 3, Properties: []string{"max.incremental.fetch.session.cache.slots=0"}}, func(t *testing.T, c *Cluster) {
 		c.CreateTopic("t", 6, 3, "min.insync.replicas=3")
 		for n := range int32(6) {
@@ -299,6 +310,7 @@ func TestReplicationWithoutFetchSessions(t *testing.T) {
 }
 
 func TestAResignedLeaderNamesItsSuccessor(t *testing.T) {
+	t.Parallel()
 	for name, config := range map[string]Config{"kraft": threeBrokers, "zk": {ZooKeepers: 1, Brokers: 3}} {
 		t.Run(name, func(t *testing.T) {
 			Run(t, config, func(t *testing.T, c *Cluster) {

@@ -12,6 +12,7 @@ import (
 // The expected values in this file are those of Apache Kafka 4.4.
 
 func TestCreateTopicsEchoesConfigsAsGiven(t *testing.T) {
+	t.Parallel()
 	given := map[string]string{"cleanup.policy": "delete, compact,delete", "min.cleanable.dirty.ratio": "0.50"}
 	canonical := map[string]string{"cleanup.policy": "delete,compact", "min.cleanable.dirty.ratio": "0.5"}
 	for name, config := range map[string]Config{"combined": {Combined: 1}, "forwarded": {Controllers: 1, Brokers: 1}} {
@@ -45,6 +46,7 @@ func TestCreateTopicsEchoesConfigsAsGiven(t *testing.T) {
 
 // Clients would retry NOT_COORDINATOR for ever.
 func TestEmptyTransactionalIDIsAnInvalidRequest(t *testing.T) {
+	t.Parallel()
 	Run(t, coordinatorCluster, func(t *testing.T, c *Cluster) {
 		placeCoordinators(c)
 		commitOffset(c, "", -1, 7)
@@ -72,6 +74,7 @@ func TestEmptyTransactionalIDIsAnInvalidRequest(t *testing.T) {
 }
 
 func TestEmptyMemberIDIsAnUnknownMember(t *testing.T) {
+	t.Parallel()
 	Run(t, coordinatorCluster, func(t *testing.T, c *Cluster) {
 		placeCoordinators(c)
 		askLeader(c, offsetsTopic, &kmsg.ConsumerGroupHeartbeatRequest{

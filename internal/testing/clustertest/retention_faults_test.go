@@ -34,6 +34,7 @@ func produceFiveSegments(c *Cluster) {
 }
 
 func TestRetention_PassesMissingFiles(t *testing.T) {
+	t.Parallel()
 	config := Config{Combined: 1, Properties: []string{"log.retention.check.interval.ms=5000"}}
 	for _, files := range []string{"00.", "00.log", "01. 02.", "03. .snapshot", "index", "04."} {
 		for _, limit := range []string{"retention.ms=1000", "retention.bytes=1", "DeleteRecords"} {
@@ -82,6 +83,7 @@ func expireWithoutFiles(t *testing.T, c *Cluster, files, limit, state string) {
 
 // The segment after the missing one has old timestamps, which say nothing about the missing records.
 func TestRetention_KeepsTheOffsetsOfARecentMissingSegment(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1}, func(t *testing.T, c *Cluster) {
 		n := c.Node(1)
 		c.CreateTopicOn("t", []int32{1}, "segment.bytes=1048576")
@@ -97,6 +99,7 @@ func TestRetention_KeepsTheOffsetsOfARecentMissingSegment(t *testing.T) {
 }
 
 func TestTiered_LocalRetentionPassesMissingFiles(t *testing.T) {
+	t.Parallel()
 	runTiered(t, []int32{2}, "local.retention.ms=3600000 segment.ms=1000", func(t *testing.T, c tieredCluster) {
 		n := c.Node(2)
 		produceFiveSegments(c.Cluster)
@@ -113,6 +116,7 @@ func TestTiered_LocalRetentionPassesMissingFiles(t *testing.T) {
 }
 
 func TestRetention_RaisedWhileABrokerIsCutOff(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3}, "retention.ms=120000")
 		c.Produce("t", 0, "a")
@@ -136,6 +140,7 @@ func TestRetention_RaisedWhileABrokerIsCutOff(t *testing.T) {
 }
 
 func TestRetention_WithoutControllersGoesOnWhenSpaceIsShort(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
 		n := c.Node(2)
 		c.CreateTopicOn("t", []int32{2}, "retention.ms=120000", "segment.ms=1000")

@@ -28,6 +28,7 @@ func runWithThreeBrokers(t *testing.T, test func(t *testing.T, c *Cluster, first
 }
 
 func TestAbsence_PowerLossDoesNotWaitForAReplicaThatLeftEarlier(t *testing.T) {
+	t.Parallel()
 	runWithThreeBrokers(t, func(t *testing.T, c *Cluster, n, gone, _ *Node) {
 		c.CreateTopicOn("t", []int32{n.ID, gone.ID}, "min.insync.replicas=1")
 		c.CreateTopicOn("idle", []int32{gone.ID, n.ID}, "min.insync.replicas=1")
@@ -47,6 +48,7 @@ func TestAbsence_PowerLossDoesNotWaitForAReplicaThatLeftEarlier(t *testing.T) {
 }
 
 func TestAbsence_OutlastsMetadataSnapshots(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
 		n := c.Add(3, Broker, "metadata.log.max.snapshot.interval.ms=60000")
 		n.Start()
@@ -61,6 +63,7 @@ func TestAbsence_OutlastsMetadataSnapshots(t *testing.T) {
 }
 
 func TestAbsence_FormerFollowerDoesNotWaitEither(t *testing.T) {
+	t.Parallel()
 	runWithThreeBrokers(t, func(t *testing.T, c *Cluster, leader, follower, gone *Node) {
 		c.CreateTopicOn("t", []int32{leader.ID, follower.ID, gone.ID}, "min.insync.replicas=2")
 		c.Produce("t", 0, "a")
@@ -78,6 +81,7 @@ func TestAbsence_FormerFollowerDoesNotWaitEither(t *testing.T) {
 
 // The leader returns with a log that lacks b, and with a note from before or after the other replica took b.
 func TestAbsence_ReplicaThatMayHoldMoreIsAwaited(t *testing.T) {
+	t.Parallel()
 	for _, note := range []string{"outdated", "current"} {
 		t.Run(note, func(t *testing.T) {
 			runWithThreeBrokers(t, func(t *testing.T, c *Cluster, n, other, _ *Node) {
@@ -126,6 +130,7 @@ func assignT(c *Cluster, ids ...int32) {
 }
 
 func TestRemovals_FolderIsDeletedOnlyWithProof(t *testing.T) {
+	t.Parallel()
 	for name, test := range map[string]struct {
 		whileDown func(*Cluster, *Node)
 		kept      bool
@@ -178,6 +183,7 @@ func TestRemovals_FolderIsDeletedOnlyWithProof(t *testing.T) {
 }
 
 func TestRemovals_FormerReplicaDoesNotReviveADeletedValue(t *testing.T) {
+	t.Parallel()
 	runWithThreeBrokers(t, func(t *testing.T, c *Cluster, leader, n, _ *Node) {
 		c.CreateTopicOn("t", []int32{leader.ID, n.ID}, "min.insync.replicas=1", "cleanup.policy=compact",
 			"segment.ms=1000", "delete.retention.ms=1000", "min.cleanable.dirty.ratio=0")
@@ -209,6 +215,7 @@ func TestRemovals_FormerReplicaDoesNotReviveADeletedValue(t *testing.T) {
 }
 
 func TestLogDirs_ReplicaAssignedWhileDownStartsBesideAnOfflineDirectory(t *testing.T) {
+	t.Parallel()
 	runWithTwoDirs(t, Config{Controllers: 1}, func(t *testing.T, c *Cluster, n *Node) {
 		c.Add(3, Broker).Start()
 		assignT(c, n.ID, 3)

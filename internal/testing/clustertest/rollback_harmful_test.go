@@ -11,6 +11,7 @@ import (
 )
 
 func TestRollback_RestoredMetadataWithAnOutdatedLeader(t *testing.T) {
+	t.Parallel()
 	runWithMetadataStore(t, func(t *testing.T, c *Cluster, store metadataStore, brokers []*Node) {
 		a, b := brokers[0], brokers[1]
 		c.CreateTopicOn("u", []int32{a.ID, b.ID}, "min.insync.replicas=1")
@@ -41,6 +42,7 @@ func TestRollback_RestoredMetadataWithAnOutdatedLeader(t *testing.T) {
 }
 
 func TestRollback_LostPartitionIsNotHarmless(t *testing.T) {
+	t.Parallel()
 	runWithMetadataStore(t, func(t *testing.T, c *Cluster, store metadataStore, brokers []*Node) {
 		c.Produce("t", 0, "a")
 		time.Sleep(10 * time.Second)

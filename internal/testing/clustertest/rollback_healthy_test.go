@@ -7,6 +7,7 @@ import (
 
 // Snapshots and retention pass the batches that the brokers have recorded, one of them while it is down.
 func TestRollback_IsNotSuspectedInAnIdleCluster(t *testing.T) {
+	t.Parallel()
 	config := Config{Controllers: 3, Brokers: 2, Properties: []string{
 		"metadata.log.max.snapshot.interval.ms=20000", "metadata.log.segment.ms=10000",
 		"metadata.max.retention.ms=10000",

@@ -88,6 +88,7 @@ func acceptLossOn(c *Cluster, nodes ...*Node) {
 }
 
 func TestRollback_IsRefusedUntilTheNewerMetadataIsBack(t *testing.T) {
+	t.Parallel()
 	runWithMetadataStore(t, func(t *testing.T, c *Cluster, store metadataStore, brokers []*Node) {
 		backup := store.backup()
 		changeAfterBackup(c, brokers)
@@ -103,6 +104,7 @@ func TestRollback_IsRefusedUntilTheNewerMetadataIsBack(t *testing.T) {
 }
 
 func TestRollback_AcceptedLossAdvancesEpochsAndProducerIDs(t *testing.T) {
+	t.Parallel()
 	runWithMetadataStore(t, func(t *testing.T, c *Cluster, store metadataStore, brokers []*Node) {
 		backup := store.backup()
 		changeAfterBackup(c, brokers)
@@ -141,6 +143,7 @@ func wantFolderWith(t *testing.T, n *Node, prefix, value string) {
 
 // Directories that Apache Kafka or an earlier release has written hold no record of the metadata.
 func TestRollback_IsFoundByLeaderEpochsAlone(t *testing.T) {
+	t.Parallel()
 	runWithMetadataStore(t, func(t *testing.T, c *Cluster, store metadataStore, brokers []*Node) {
 		backup := store.backup()
 		changeAfterBackup(c, brokers)
@@ -156,6 +159,7 @@ func TestRollback_IsFoundByLeaderEpochsAlone(t *testing.T) {
 
 // The only lost change is a block of producer ids, and the brokers cannot write anything at the end.
 func TestRollback_OfProducerIDsIsFoundAfterPowerLoss(t *testing.T) {
+	t.Parallel()
 	runWithMetadataStore(t, func(t *testing.T, c *Cluster, store metadataStore, brokers []*Node) {
 		backup := store.backup()
 		c.Eventually(func(context.Context) error { return brokers[0].Server().Ready() })
@@ -182,6 +186,7 @@ func TestRollback_OfProducerIDsIsFoundAfterPowerLoss(t *testing.T) {
 }
 
 func TestRollback_StopsRunningBrokers(t *testing.T) {
+	t.Parallel()
 	runWithMetadataStore(t, func(t *testing.T, c *Cluster, store metadataStore, brokers []*Node) {
 		backup := store.backup()
 		store.backup() // The lost history has a later epoch than the restored quorum will have.
@@ -198,6 +203,7 @@ func TestRollback_StopsRunningBrokers(t *testing.T) {
 }
 
 func TestRollback_IsNotSuspectedAfterCrashes(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(6) {
 		config := []Config{{Combined: 3}, {Controllers: 3, Brokers: 3}, {ZooKeepers: 3, Brokers: 3}}[seed%3]
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -218,6 +224,7 @@ func TestRollback_IsNotSuspectedAfterCrashes(t *testing.T) {
 
 // For a while the broker reaches only a controller that takes itself for the leader of an earlier epoch.
 func TestRollback_IsNotSuspectedOfADeposedLeader(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 3, Brokers: 1, Stopped: true}, func(t *testing.T, c *Cluster) {
 		c.Nodes[0].Properties = []string{"controller.quorum.fetch.timeout.ms=60000"}
 		c.Start()
@@ -251,6 +258,7 @@ func TestRollback_IsNotSuspectedOfADeposedLeader(t *testing.T) {
 
 // The restored controller's first snapshot is of a later epoch than the broker's log, but ends before it.
 func TestRollback_IsNotHiddenByAnEarlierSnapshot(t *testing.T) {
+	t.Parallel()
 	for _, state := range []string{"stopped", "cut off"} {
 		t.Run(state, func(t *testing.T) {
 			Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
@@ -293,6 +301,7 @@ func TestRollback_IsNotHiddenByAnEarlierSnapshot(t *testing.T) {
 // The restored controller lacks only NoOp records, so it passes the history check. Its snapshot ends before
 // the broker's own, and a log cannot continue from there.
 func TestRollback_BehindABrokersSnapshotIsHarmless(t *testing.T) {
+	t.Parallel()
 	properties := []string{"metadata.log.max.snapshot.interval.ms=60000"}
 	Run(t, Config{Controllers: 1, Brokers: 1, Properties: properties}, func(t *testing.T, c *Cluster) {
 		controller, broker := c.Node(1), c.Node(2)
@@ -313,6 +322,7 @@ func TestRollback_BehindABrokersSnapshotIsHarmless(t *testing.T) {
 
 // Each copy has later epochs and more records than the one before, and the oldest copies start first.
 func TestRollback_NodesThatWereBackedUpInTurnServe(t *testing.T) {
+	t.Parallel()
 	runWithMetadataStore(t, func(t *testing.T, c *Cluster, store metadataStore, brokers []*Node) {
 		backup := store.backup()
 		for range 3 { // A disk in memory does not show that it is a copy, so each broker must see a lost change.
@@ -347,6 +357,7 @@ func TestRollback_NodesThatWereBackedUpInTurnServe(t *testing.T) {
 }
 
 func TestRollback_VoterWithTheNewestBackupJoinsTheOthers(t *testing.T) {
+	t.Parallel()
 	for _, config := range []Config{{Combined: 3}, {Controllers: 3, Brokers: 3}} {
 		Run(t, config, func(t *testing.T, c *Cluster) {
 			c.CreateTopic("t", 1, 3)
@@ -378,6 +389,7 @@ func TestRollback_VoterWithTheNewestBackupJoinsTheOthers(t *testing.T) {
 }
 
 func TestRollback_OfALongerRetentionIsRefused(t *testing.T) {
+	t.Parallel()
 	runWithMetadataStore(t, func(t *testing.T, c *Cluster, store metadataStore, brokers []*Node) {
 		backup := store.backup()
 		c.Produce("t", 0, "a")

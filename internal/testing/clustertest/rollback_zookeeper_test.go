@@ -12,6 +12,7 @@ import (
 
 // The backup lacks only a reassignment, which changes no topic list, config, registration or controller.
 func TestRollback_OfAReassignmentIsRefused(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{ZooKeepers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
 		z := c.ZooKeepers[0]
 		store := metadataStore{&z.Disk, z.Stop, z.Start}
@@ -40,6 +41,7 @@ func TestRollback_OfAReassignmentIsRefused(t *testing.T) {
 }
 
 func TestRollback_OfACLsIsRefused(t *testing.T) {
+	t.Parallel()
 	for _, pattern := range []kadm.ACLPattern{kadm.ACLPatternLiteral, kadm.ACLPatternPrefixed} {
 		t.Run(pattern.String(), func(t *testing.T) {
 			Run(t, Config{ZooKeepers: 1, Brokers: 1, Stopped: true}, func(t *testing.T, c *Cluster) {

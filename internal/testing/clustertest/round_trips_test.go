@@ -22,6 +22,7 @@ func roundTripsOf(c *Cluster, action func()) int {
 }
 
 func TestRoundTrips_NewACLsInZooKeeperShareThem(t *testing.T) {
+	t.Parallel()
 	const resources = 100
 	config := Config{Brokers: 1, ZooKeepers: 1, Properties: []string{
 		"authorizer.class.name=kafka.security.authorizer.AclAuthorizer", "super.users=User:ANONYMOUS",
@@ -72,6 +73,7 @@ func awaitCatchUps(c *Cluster, partitions int) {
 }
 
 func TestRoundTrips_PartitionsCatchUpTogether(t *testing.T) {
+	t.Parallel()
 	const partitions = 64
 	runInMode(t, modeNoELR, func(t *testing.T, c *Cluster) {
 		wipeTheLastLeader(c, partitions)

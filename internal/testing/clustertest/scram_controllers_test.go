@@ -42,6 +42,7 @@ func deleteScramUser(t *testing.T, c *Cluster, user string) {
 }
 
 func TestScramControllersElectALeaderWithTheirStoredCredentials(t *testing.T) {
+	t.Parallel()
 	for _, dynamic := range []bool{false, true} {
 		Run(t, Config{Combined: 3, Dynamic: dynamic, Stopped: true}, func(t *testing.T, c *Cluster) {
 			for _, n := range c.Nodes {

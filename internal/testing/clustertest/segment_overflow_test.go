@@ -13,6 +13,7 @@ import (
 
 // KAFKA-5413: an old cleaner joined segments whose offsets are more than 2^31 apart.
 func TestDisk_AnOverflowedSegmentIsNotRenumbered(t *testing.T) {
+	t.Parallel()
 	const far = 1<<31 + 1000
 	for _, offsets := range [][]uint64{
 		{0, 1, far}, {0, far, far + 1}, {0, far, far + 50}, {0, 1<<31 - 1, 1 << 31}, {0, 1<<31 + 1, 1<<31 + 2},

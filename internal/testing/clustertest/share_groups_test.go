@@ -94,6 +94,7 @@ func (s *shareConsumer) awaitLag(lag int64) {
 }
 
 func TestShareGroupSurvivesEachLeader(t *testing.T) {
+	t.Parallel()
 	for _, victim := range []string{shareStateTopic, offsetsTopic, "t"} {
 		t.Run(victim, func(t *testing.T) {
 			Run(t, coordinatorCluster, func(t *testing.T, c *Cluster) {
@@ -126,6 +127,7 @@ func sendDeadLettersWithCopies(c *Cluster) {
 
 // The letters gather while their topic is down. Two of them exceed its segment size.
 func TestDeadLettersThatAreRefusedTogetherAreWrittenApart(t *testing.T) {
+	t.Parallel()
 	Run(t, coordinatorCluster, func(t *testing.T, c *Cluster) {
 		s := newShareConsumer(t, c)
 		holder := c.Add(6, Broker)
@@ -148,6 +150,7 @@ func TestDeadLettersThatAreRefusedTogetherAreWrittenApart(t *testing.T) {
 }
 
 func TestDeadLettersWaitForTheirRemoteLeader(t *testing.T) {
+	t.Parallel()
 	Run(t, coordinatorCluster, func(t *testing.T, c *Cluster) {
 		s := newShareConsumer(t, c)
 		holder := c.Add(6, Broker)
@@ -173,6 +176,7 @@ func TestDeadLettersWaitForTheirRemoteLeader(t *testing.T) {
 // Brokers write dead letters with their own rights (KIP-1191), so a client must not be able to direct them
 // to a topic whose owner has not opted in.
 func TestDeadLettersUnderACLs(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1, Brokers: 4, Stopped: true}, func(t *testing.T, c *Cluster) {
 		const optIn, target = "errors.deadletterqueue.group.enable", "errors.deadletterqueue.topic.name"
 		authorize(c)

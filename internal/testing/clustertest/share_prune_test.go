@@ -8,6 +8,7 @@ import (
 )
 
 func TestShareStateSurvivesAPowerLossAfterPruning(t *testing.T) {
+	t.Parallel()
 	t.Run("leader", func(t *testing.T) { checkPowerLossAfterPruning(t, false) })
 	t.Run("followers", func(t *testing.T) { checkPowerLossAfterPruning(t, true) })
 }

@@ -37,6 +37,7 @@ func (s *shareSession) wantDrained(want int64) {
 }
 
 func TestShareGroupGetsRecordsThatReuseLostOffsets(t *testing.T) {
+	t.Parallel()
 	for name, tc := range map[string]struct {
 		coordinator   int32
 		firstAccepted int64
@@ -75,6 +76,7 @@ func TestShareGroupGetsRecordsThatReuseLostOffsets(t *testing.T) {
 }
 
 func TestShareGroupKeepsAResetIntoALaterLeaderEpoch(t *testing.T) {
+	t.Parallel()
 	runShareNode(t, nil, func(t *testing.T, n shareNode) {
 		n.produceUpdates(100)
 		n.openSession("before").wantDrained(100)
@@ -87,6 +89,7 @@ func TestShareGroupKeepsAResetIntoALaterLeaderEpoch(t *testing.T) {
 }
 
 func TestShareGroupThatLostItsStateStartsAgain(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn(offsetsTopic, []int32{1}, "flush.messages=1")
 		c.CreateTopicOn(shareStateTopic, []int32{1})
@@ -104,6 +107,7 @@ func TestShareGroupThatLostItsStateStartsAgain(t *testing.T) {
 }
 
 func TestShareGroupThatLostItsEpochKeepsItsState(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn(offsetsTopic, []int32{1})
 		c.CreateTopicOn(shareStateTopic, []int32{1}, "flush.messages=1")
@@ -123,6 +127,7 @@ func TestShareGroupThatLostItsEpochKeepsItsState(t *testing.T) {
 }
 
 func TestShareGroupIsResetDespiteAHungConsumer(t *testing.T) {
+	t.Parallel()
 	for _, deleted := range []bool{false, true} {
 		for _, offset := range []int64{30, 170} {
 			t.Run(fmt.Sprintf("deleted=%t/offset=%d", deleted, offset), func(t *testing.T) {
@@ -145,6 +150,7 @@ func TestShareGroupIsResetDespiteAHungConsumer(t *testing.T) {
 }
 
 func TestShareConsumerKeepsItsLocksOverAPause(t *testing.T) {
+	t.Parallel()
 	runShareNode(t, nil, func(t *testing.T, n shareNode) {
 		n.produceUpdates(100)
 		slow := n.openSession("slow")

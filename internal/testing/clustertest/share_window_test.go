@@ -104,6 +104,7 @@ func (s *shareSession) drain() (count int64) {
 }
 
 func TestShareGroupContinuesAfterItsFullWindowWasCompacted(t *testing.T) {
+	t.Parallel()
 	configs := []string{"cleanup.policy=compact", "segment.ms=500", "min.cleanable.dirty.ratio=0"}
 	for name, fillWindow := range map[string]func(shareNode){
 		"all records expire": func(n shareNode) {
@@ -132,6 +133,7 @@ func TestShareGroupContinuesAfterItsFullWindowWasCompacted(t *testing.T) {
 }
 
 func TestShareGroupAheadOfTheLogIsReportedAndCanBeReset(t *testing.T) {
+	t.Parallel()
 	runShareNode(t, nil, func(t *testing.T, n shareNode) {
 		n.produceUpdates(100)
 		n.resetShareGroup(100) // No leader has seen this position, so it proves no loss.
@@ -157,6 +159,7 @@ func TestShareGroupAheadOfTheLogIsReportedAndCanBeReset(t *testing.T) {
 }
 
 func TestShareGroupAtTheLogEndIsNotReportedAfterARestart(t *testing.T) {
+	t.Parallel()
 	runShareNode(t, nil, func(t *testing.T, n shareNode) {
 		n.produceUpdates(100)
 		before := n.openSession("before").drain()
@@ -173,6 +176,7 @@ func TestShareGroupAtTheLogEndIsNotReportedAfterARestart(t *testing.T) {
 
 // One slow record holds the start back, so the start alone does not show that the group is ahead.
 func TestShareGroupResetToItsStartDiscardsLaterAcknowledgements(t *testing.T) {
+	t.Parallel()
 	runShareNode(t, nil, func(t *testing.T, n shareNode) {
 		n.produceUpdates(100)
 		s := n.openSession("before")

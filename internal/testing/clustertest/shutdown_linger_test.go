@@ -11,6 +11,7 @@ import (
 )
 
 func TestStoppingCoordinatorRedirectsTransactionalOffsets(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn(offsetsTopic, []int32{2, 3})
 		c.CreateTopicOn("t", []int32{4})

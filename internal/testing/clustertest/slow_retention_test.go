@@ -13,6 +13,7 @@ import (
 )
 
 func TestFollowerReplicatesOtherTopicsWhileItSavesALogStart(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
 		for _, topic := range []string{"t", "old"} {
 			c.CreateTopicOn(topic, []int32{2, 3}, "min.insync.replicas=2")

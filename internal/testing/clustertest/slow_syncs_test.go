@@ -44,6 +44,7 @@ func (c *Cluster) awaitISRWithout(gone *Node) {
 }
 
 func TestSlowSyncsDeposeNobody(t *testing.T) {
+	t.Parallel()
 	runWithBothTimeouts(t, func(t *testing.T, c *Cluster) {
 		c.Start()
 		active, elections := c.ActiveController(), c.countLogged("to candidate")
@@ -64,6 +65,7 @@ func TestSlowSyncsDeposeNobody(t *testing.T) {
 }
 
 func TestSlowSyncsStillElectAndServe(t *testing.T) {
+	t.Parallel()
 	runWithBothTimeouts(t, func(t *testing.T, c *Cluster) {
 		for _, n := range c.Nodes {
 			n.Launch()
@@ -83,6 +85,7 @@ func TestSlowSyncsStillElectAndServe(t *testing.T) {
 }
 
 func TestSlowSyncsInZooKeeperMode(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{ZooKeepers: 3, Brokers: 3, Stopped: true}, func(t *testing.T, c *Cluster) {
 		for _, z := range c.ZooKeepers {
 			z.Stop()
@@ -109,6 +112,7 @@ func TestSlowSyncsInZooKeeperMode(t *testing.T) {
 }
 
 func TestAHungMetadataDiskIsGivenUp(t *testing.T) {
+	t.Parallel()
 	runWithBothTimeouts(t, func(t *testing.T, c *Cluster) {
 		c.Start()
 		hung := c.ActiveController()
@@ -127,6 +131,7 @@ func TestAHungMetadataDiskIsGivenUp(t *testing.T) {
 }
 
 func TestASilentNodeCostsOneSession(t *testing.T) {
+	t.Parallel()
 	for _, active := range []bool{false, true} {
 		t.Run(fmt.Sprint("active controller ", active), func(t *testing.T) {
 			Run(t, Config{Combined: 3, Brokers: 1, Properties: productionTimeouts}, func(t *testing.T, c *Cluster) {
@@ -153,6 +158,7 @@ func TestASilentNodeCostsOneSession(t *testing.T) {
 
 // The Helm chart's session is long enough for the pods that still send a heartbeat every 2 s.
 func TestRollingOutShortTimeoutsExpiresNoSession(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 3, Brokers: 1}, func(t *testing.T, c *Cluster) {
 		for _, n := range c.Nodes {
 			n.Stop()
@@ -168,6 +174,7 @@ func TestRollingOutShortTimeoutsExpiresNoSession(t *testing.T) {
 
 // The node has acted on records that its own log lacks, which must not look like restored controllers.
 func TestActiveControllerLosesWhatOnlyItsFollowersHaveSynced(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 3}, func(t *testing.T, c *Cluster) {
 		active := c.ActiveController()
 		delayMetadataSyncs(time.Hour, active)
@@ -181,6 +188,7 @@ func TestActiveControllerLosesWhatOnlyItsFollowersHaveSynced(t *testing.T) {
 }
 
 func TestSlowSyncsAllowAControlledShutdown(t *testing.T) {
+	t.Parallel()
 	runWithBothTimeouts(t, func(t *testing.T, c *Cluster) {
 		c.Start()
 		broker := c.Nodes[3]
@@ -197,6 +205,7 @@ func TestSlowSyncsAllowAControlledShutdown(t *testing.T) {
 
 // Apache's new controller gives each broker a whole session, so a pause of 10 s loses nothing there.
 func TestASilentControllerKeepsItsSessionIfFencingWouldLoseRecords(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 3, Brokers: 1}, func(t *testing.T, c *Cluster) {
 		active, other := c.ActiveController(), c.Nodes[3]
 		c.CreateTopicOn("t", []int32{active.ID, other.ID}, "min.insync.replicas=1", "unclean.leader.election.enable=true")

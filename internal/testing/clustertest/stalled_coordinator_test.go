@@ -51,6 +51,7 @@ func fetchOffset(c *Cluster) int64 {
 }
 
 func TestGroupsCanBeReadBelowMinISR(t *testing.T) {
+	t.Parallel()
 	Run(t, coordinatorCluster, func(t *testing.T, c *Cluster) {
 		placeCoordinators(c)
 		commitOffset(c, "", -1, 7)
@@ -75,6 +76,7 @@ func TestGroupsCanBeReadBelowMinISR(t *testing.T) {
 }
 
 func TestTransactionsCanBeReadBelowMinISR(t *testing.T) {
+	t.Parallel()
 	Run(t, coordinatorCluster, func(t *testing.T, c *Cluster) {
 		placeCoordinators(c)
 		p := newTxnProducer(t, c, true)
@@ -104,6 +106,7 @@ func TestTransactionsCanBeReadBelowMinISR(t *testing.T) {
 
 // A commit waits for a follower that has died, and the ISR shrinks below the minimum.
 func TestCoordinatorOutlastsAnISRBelowTheMinimum(t *testing.T) {
+	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		commitOnTwoReplicas(c, 7)
 		c.PowerOff(LoseUnsynced, c.Node(3))
@@ -120,6 +123,7 @@ func TestCoordinatorOutlastsAnISRBelowTheMinimum(t *testing.T) {
 
 // In ZooKeeper mode Apache Kafka answers heartbeats and OffsetFetch from memory, so consumers keep reading.
 func TestZKConsumersKeepReadingBelowMinISR(t *testing.T) {
+	t.Parallel()
 	runInMode(t, modeZooKeeper, func(t *testing.T, c *Cluster) {
 		joined := joinOnTwoReplicas(c, 45_000)
 		askLeader(c, offsetsTopic,
@@ -151,6 +155,7 @@ func TestZKConsumersKeepReadingBelowMinISR(t *testing.T) {
 
 // A member that was expelled keeps reading its former partitions until a heartbeat tells it so.
 func TestZKExpelledMemberIsToldBelowMinISR(t *testing.T) {
+	t.Parallel()
 	runInMode(t, modeZooKeeper, func(t *testing.T, c *Cluster) {
 		joined := joinOnTwoReplicas(c, 10_000)
 		time.Sleep(20 * time.Second) // The session ends, and that is committed.

@@ -35,6 +35,7 @@ func replaceHistory(t *testing.T, c *Cluster, onReturn func()) {
 }
 
 func TestStartOver_KeepsTheEpochThatRevealsALostHistory(t *testing.T) {
+	t.Parallel()
 	test := func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3, 4}, "unclean.leader.election.enable=true")
 		c.Produce("t", 0, "a")
@@ -54,6 +55,7 @@ func TestStartOver_KeepsTheEpochThatRevealsALostHistory(t *testing.T) {
 }
 
 func TestStartOver_OnAFullDiskKeepsTheEpochThatRevealsALostHistory(t *testing.T) {
+	t.Parallel()
 	runInMode(t, modeZooKeeper, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3, 4}, "unclean.leader.election.enable=true")
 		c.Produce("t", 0, "a")
@@ -70,6 +72,7 @@ func TestStartOver_OnAFullDiskKeepsTheEpochThatRevealsALostHistory(t *testing.T)
 }
 
 func TestStartOver_KillDoesNotTakeAnInSyncLogBack(t *testing.T) {
+	t.Parallel()
 	for nth, more := 1, true; more && !t.Failed(); nth++ {
 		t.Run(fmt.Sprint(nth), func(t *testing.T) {
 			more = false
@@ -115,6 +118,7 @@ func killWhileStartingOver(t *testing.T, c *Cluster, nth int) (reached bool) {
 }
 
 func TestStartOver_FullDiskIsEmptied(t *testing.T) {
+	t.Parallel()
 	config := Config{ZooKeepers: 1, Brokers: 2, Properties: []string{"log.retention.check.interval.ms=1000"}}
 	for exhausted, limit := range exhaustions {
 		for _, reserve := range []bool{true, false} {
@@ -149,6 +153,7 @@ func TestStartOver_FullDiskIsEmptied(t *testing.T) {
 }
 
 func TestStartOver_KillKeepsTheEpochThatRevealsALostHistory(t *testing.T) {
+	t.Parallel()
 	test := func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3, 4}, "unclean.leader.election.enable=true")
 		c.Produce("t", 0, "a")

@@ -35,6 +35,7 @@ func wantExit(t *testing.T, n *Node, want string) {
 }
 
 func TestStaticVoters_NodesWithALongerListElectNoRival(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 3, Stopped: true}, func(t *testing.T, c *Cluster) {
 		first := startAlone(c)
 		others := c.Except(first)
@@ -57,6 +58,7 @@ func TestStaticVoters_NodesWithALongerListElectNoRival(t *testing.T) {
 }
 
 func TestStaticVoters_AGrownListStopsTheStart(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 3, Stopped: true}, func(t *testing.T, c *Cluster) {
 		first := startAlone(c)
 		first.Stop()
@@ -72,6 +74,7 @@ func TestStaticVoters_AGrownListStopsTheStart(t *testing.T) {
 }
 
 func TestStaticVoters_ASoleVoterFollowsNoRival(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 3, Stopped: true}, func(t *testing.T, c *Cluster) {
 		first := startAlone(c)
 		first.Stop()
@@ -92,6 +95,7 @@ func TestStaticVoters_ASoleVoterFollowsNoRival(t *testing.T) {
 }
 
 func TestStaticVoters_ASurvivorCanBeMadeTheOnlyVoter(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 3}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("kept", []int32{1})
 		c.Produce("kept", 0, "a")
@@ -110,6 +114,7 @@ func TestStaticVoters_ASurvivorCanBeMadeTheOnlyVoter(t *testing.T) {
 
 // If it were ready, a rolling restart with the same change would end the quorum at the next node.
 func TestStaticVoterWithoutItsListIsNotReady(t *testing.T) {
+	t.Parallel()
 	for name, config := range map[string]Config{"controller": {Controllers: 3}, "combined": {Combined: 3}} {
 		for _, wiped := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, ", wiped ", wiped), func(t *testing.T) {

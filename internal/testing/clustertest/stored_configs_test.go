@@ -31,6 +31,7 @@ func storeBrokerDefaults(c *Cluster, body string) {
 
 // Apache's controllers and `kafka-configs --zookeeper` store this value, and its brokers do not apply it.
 func TestUnusableRetention_StoredDefaultOfZeroDeletesNothing(t *testing.T) {
+	t.Parallel()
 	runWithMetadataStore(t, func(t *testing.T, c *Cluster, store metadataStore, _ []*Node) {
 		c.Produce("t", 0, "a")
 		if len(c.ZooKeepers) > 0 {
@@ -48,6 +49,7 @@ func TestUnusableRetention_StoredDefaultOfZeroDeletesNothing(t *testing.T) {
 
 // The topic is compacted by the file's default, so its retention.ms has no effect.
 func TestUnusableRetention_MalformedDefaultsDoNotSelectDeletion(t *testing.T) {
+	t.Parallel()
 	config := Config{ZooKeepers: 1, Brokers: 1, Properties: []string{"log.cleanup.policy=compact"}}
 	Run(t, config, func(t *testing.T, c *Cluster) {
 		c.CreateTopic("t", 1, 1, "retention.ms=1000")
@@ -61,6 +63,7 @@ func TestUnusableRetention_MalformedDefaultsDoNotSelectDeletion(t *testing.T) {
 }
 
 func TestUnusableRetention_MalformedDefaultsStopCompaction(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{ZooKeepers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
 		const body = `{"version":1,"config":{"log.cleaner.min.compaction.lag.ms":"2592000000"%s}}`
 		storeBrokerDefaults(c, fmt.Sprintf(body, ""))
@@ -85,6 +88,7 @@ func produceWithKey(c *Cluster, value string) {
 
 // The topic's replicas may be on Apache's brokers, and a throttled reassignment may be taking them there.
 func TestTieredTopic_ConfigCanBeChanged(t *testing.T) {
+	t.Parallel()
 	runWithMetadataStore(t, func(t *testing.T, c *Cluster, _ metadataStore, _ []*Node) {
 		setUncheckedConfig(c, "t", "remote.storage.enable", "true")
 		time.Sleep(10 * time.Second)

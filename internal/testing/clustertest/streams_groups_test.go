@@ -56,6 +56,7 @@ func awaitStreamsReply(
 }
 
 func TestStreamsGroupSurvivesFailoversAndARecreatedSource(t *testing.T) {
+	t.Parallel()
 	Run(t, threeBrokers, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn(offsetsTopic, []int32{2, 3, 4})
 		c.CreateTopic("in", 2, 3)
@@ -98,6 +99,7 @@ func derefConfigs(configs []kadm.Config) map[string]string {
 }
 
 func TestStreamsGroupsNeedTheClientsOwnPermissions(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1, Stopped: true}, func(t *testing.T, c *Cluster) {
 		authorize(c)
 		c.Start()

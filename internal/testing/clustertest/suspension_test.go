@@ -38,6 +38,7 @@ func (n *Node) refusalTime(period time.Duration) (total time.Duration) {
 // Node 2's disk fills while node 1 is registered and still fenced, as during its log recovery. Fetches of one
 // batch stand in for the time that this takes.
 func TestSuspension_EndsOnTheOnlyRunningBroker(t *testing.T) {
+	t.Parallel()
 	var filling *Node
 	config := Config{Combined: 1, Brokers: 1, Properties: []string{"controller.quorum.fetch.max.bytes=1"}}
 	config.OnLog = func(line string) {
@@ -67,6 +68,7 @@ func TestSuspension_EndsOnTheOnlyRunningBroker(t *testing.T) {
 // A stall of 6 s is shorter than a session, so the new broker is not fenced by it. A broker that has never
 // heard of it omits it all the same.
 func TestSuspension_EndsWithoutAFence(t *testing.T) {
+	t.Parallel()
 	for name, cutOff := range map[string]bool{"current peer": false, "outdated peer": true} {
 		t.Run(name, func(t *testing.T) {
 			Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
@@ -88,6 +90,7 @@ func TestSuspension_EndsWithoutAFence(t *testing.T) {
 
 // The backlog is larger than controller.quorum.fetch.max.bytes, as after two idle hours.
 func TestSuspension_ADeletedUserStaysLockedOut(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 3, Stopped: true}, func(t *testing.T, c *Cluster) {
 		for _, n := range c.Nodes {
 			n.Format.Scram = []string{"SCRAM-SHA-256=[name=alice,password=s3cret]"}
@@ -144,6 +147,7 @@ func TestSuspension_ADeletedUserStaysLockedOut(t *testing.T) {
 
 // The broker applies the start of its backlog, which adds a listener, and then its disk is full again.
 func TestSuspension_OpensNoAddedListener(t *testing.T) {
+	t.Parallel()
 	config := Config{Combined: 3, Properties: []string{
 		"controller.quorum.fetch.max.bytes=1",
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,EXTRA:PLAINTEXT,CONTROLLER:PLAINTEXT",

@@ -15,6 +15,7 @@ import (
 
 // The quota alone would let a second's bytes through at once.
 func TestAThrottledCopyIsEvenAndReachesItsRate(t *testing.T) {
+	t.Parallel()
 	Run(t, threeBrokers, func(t *testing.T, c *Cluster) {
 		const batchBytes, batches = 1_000_000, 30 // A fetch brings one batch, and the rate allows ten a second.
 		c.CreateTopicOn("t", []int32{2}, "follower.replication.throttled.replicas=*")
@@ -41,6 +42,7 @@ func TestAThrottledCopyIsEvenAndReachesItsRate(t *testing.T) {
 
 // The high watermark passes a follower that has just copied the whole log, and then waits for it.
 func TestAThrottleDoesNotHoldBackAReplicaThatWritesWaitFor(t *testing.T) {
+	t.Parallel()
 	for _, side := range []string{"leader", "follower"} {
 		t.Run(side, func(t *testing.T) {
 			Run(t, threeBrokers, func(t *testing.T, c *Cluster) {
@@ -72,6 +74,7 @@ func TestAThrottleDoesNotHoldBackAReplicaThatWritesWaitFor(t *testing.T) {
 
 // Apache's brokers report a rate in their file, but enforce only a dynamic one.
 func TestARateInABrokersFileIsSetDynamicallyDuringMoves(t *testing.T) {
+	t.Parallel()
 	config := Config{Combined: 1, Brokers: 2, Properties: []string{"follower.replication.throttled.rate=20000"}}
 	Run(t, config, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{1, 2})
@@ -92,6 +95,7 @@ func TestARateInABrokersFileIsSetDynamicallyDuringMoves(t *testing.T) {
 // A producer's goroutine resumes the follower's parked fetch, which also names the stalled partition. If it
 // waits for that partition's mutex, the virtual clock stops and this test hangs.
 func TestAStalledThrottledPartitionDoesNotBlockOtherProducers(t *testing.T) {
+	t.Parallel()
 	Run(t, threeBrokers, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3})
 		c.CreateTopicOn("moved", []int32{2}, "leader.replication.throttled.replicas=*", "segment.bytes=2000000")

@@ -13,6 +13,7 @@ import (
 
 // Compaction reaches the first of a transaction's segments. A follower later rebuilds its snapshots without them.
 func TestTiered_AbortThatCompactionHasReachedSurvivesAPowerCut(t *testing.T) {
+	t.Parallel()
 	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
 		c.CreateTopicOn(tiering.MetadataTopic, []int32{4}, "retention.ms=-1")
 		c.CreateTopicOn("__transaction_state", []int32{4})
@@ -50,6 +51,7 @@ func TestTiered_AbortThatCompactionHasReachedSurvivesAPowerCut(t *testing.T) {
 
 // The snapshot at the local start lists a transaction whose records and marker compaction has removed.
 func TestTiered_CompactedTransactionDoesNotStayOpen(t *testing.T) {
+	t.Parallel()
 	for name, rebuild := range map[string]func(*testing.T, *Node){
 		"new replica": func(_ *testing.T, n *Node) { n.Wipe() },
 		"repair": func(t *testing.T, n *Node) {

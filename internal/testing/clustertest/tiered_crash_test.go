@@ -27,6 +27,7 @@ func (c tieredCluster) shortValues() []string {
 // Retention syncs snapshots in the log that a move is about to replace. It must not delete segments of the
 // new log, which lacks one of those snapshots.
 func TestTiered_MoveEndsDuringLocalRetention(t *testing.T) {
+	t.Parallel()
 	for _, overlap := range []bool{false, true} {
 		t.Run(fmt.Sprint("overlap=", overlap), func(t *testing.T) {
 			runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) { checkMoveDuringRetention(t, c, overlap) })
@@ -107,6 +108,7 @@ func checkMoveDuringRetention(t *testing.T, c tieredCluster, overlap bool) {
 
 // After a failed sync, Linux marks the pages as clean, so a second sync succeeds without writing them.
 func TestTiered_FailedSyncOfASnapshotIsNotRepeated(t *testing.T) {
+	t.Parallel()
 	for i := range 4 {
 		base, cause := 1+i%2, []error{syscall.EIO, syscall.ENOSPC}[i/2]
 		t.Run(fmt.Sprint("snapshot=", base, ",", cause), func(t *testing.T) {
@@ -139,6 +141,7 @@ func TestTiered_FailedSyncOfASnapshotIsNotRepeated(t *testing.T) {
 
 // The power of all replicas fails at a file operation of one of them, from the roll to the local deletion.
 func TestTiered_SyncedTopicSurvivesABlackout(t *testing.T) {
+	t.Parallel()
 	config := Config{Controllers: 1, Brokers: 2, Properties: []string{"kalda.durability=sync"}}
 	for step := 0; step < 120; step += 10 {
 		t.Run(fmt.Sprint(step), func(t *testing.T) {
@@ -175,6 +178,7 @@ func TestTiered_SyncedTopicSurvivesABlackout(t *testing.T) {
 
 // A wiped replica crashes at every other file operation of its restore, and later leads.
 func TestTiered_RestoreSurvivesACrash(t *testing.T) {
+	t.Parallel()
 	config := Config{Controllers: 1, Brokers: 3, Properties: []string{"kalda.durability=sync"}}
 	for i := range 25 {
 		step, how := int64(1+2*i), []Crash{ProcessKilled, PowerLost}[i%2]
@@ -220,6 +224,7 @@ func TestTiered_RestoreSurvivesACrash(t *testing.T) {
 
 // The sessions of followers and of the consumer are large enough to suspend idle partitions.
 func TestTiered_SuspendedPartitionsAreCopiedReadAndExpired(t *testing.T) {
+	t.Parallel()
 	config := Config{Controllers: 1, Brokers: 2, Properties: []string{"kalda.durability=sync"}}
 	runWithStore(t, config, func(t *testing.T, c tieredCluster) {
 		const partitions = 40
@@ -250,6 +255,7 @@ func TestTiered_SuspendedPartitionsAreCopiedReadAndExpired(t *testing.T) {
 
 // The sync of the folder makes a snapshot's name durable. Its failure must not be ignored.
 func TestTiered_FailedSyncOfASnapshotsFolderIsNotRepeated(t *testing.T) {
+	t.Parallel()
 	for base := 1; base <= 2; base++ {
 		t.Run(fmt.Sprint("snapshot=", base), func(t *testing.T) {
 			runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
@@ -282,6 +288,7 @@ func TestTiered_FailedSyncOfASnapshotsFolderIsNotRepeated(t *testing.T) {
 
 // After a failed sync the node drops the snapshot's cached pages, so the restart finds what the disk holds.
 func TestTiered_SnapshotLostToAFailedSyncKeepsAnAbortHidden(t *testing.T) {
+	t.Parallel()
 	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
 		c.CreateTopicOn(tiering.MetadataTopic, []int32{4}, "retention.ms=-1")
 		c.CreateTopicOn("__transaction_state", []int32{4})

@@ -32,6 +32,7 @@ func (c tieredCluster) copyAfterDamage(write, damage func()) {
 }
 
 func TestTiered_DamagedBaseOffsetIsNotCopied(t *testing.T) {
+	t.Parallel()
 	for _, bit := range []byte{1, 2, 4} {
 		t.Run(fmt.Sprint(bit), func(t *testing.T) {
 			runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
@@ -59,6 +60,7 @@ func TestTiered_DamagedBaseOffsetIsNotCopied(t *testing.T) {
 }
 
 func TestTiered_DamagedTransactionIndexIsNotCopied(t *testing.T) {
+	t.Parallel()
 	const entryBytes = 34
 	for name, edit := range map[string]func([]byte) []byte{
 		"producer of a middle entry": func(b []byte) []byte { b[entryBytes+9] ^= 16; return b },
@@ -88,6 +90,7 @@ func TestTiered_DamagedTransactionIndexIsNotCopied(t *testing.T) {
 
 // One bit turns the local marker of remote records into a commit, while the intact replica is down.
 func TestTiered_DamagedMarkerHoldsBackRemoteRecords(t *testing.T) {
+	t.Parallel()
 	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
 		c.CreateTopicOn(tiering.MetadataTopic, []int32{4}, "retention.ms=-1")
 		c.CreateTopicOn("__transaction_state", []int32{4})
@@ -127,6 +130,7 @@ func TestTiered_DamagedMarkerHoldsBackRemoteRecords(t *testing.T) {
 
 // A power cut takes a follower's snapshot. It rebuilds it before it deletes a damaged segment, and then leads.
 func TestTiered_DamagedHeaderDoesNotReachASnapshot(t *testing.T) {
+	t.Parallel()
 	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
 		c.CreateTopicOn(tiering.MetadataTopic, []int32{4}, "retention.ms=-1")
 		c.CreateTopicOn("t", []int32{2, 3}, "remote.storage.enable=true", "segment.ms=5000")
@@ -157,6 +161,7 @@ func TestTiered_DamagedHeaderDoesNotReachASnapshot(t *testing.T) {
 
 // After a power cut, a follower loads its producers from a damaged marker, and saves them at once.
 func TestTiered_DamagedMarkerIsRepairedBeforeItsSegmentIsDeleted(t *testing.T) {
+	t.Parallel()
 	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
 		c.CreateTopicOn(tiering.MetadataTopic, []int32{4}, "retention.ms=-1")
 		c.CreateTopicOn("__transaction_state", []int32{4})
@@ -187,6 +192,7 @@ func TestTiered_DamagedMarkerIsRepairedBeforeItsSegmentIsDeleted(t *testing.T) {
 }
 
 func TestTiered_DamageBeforeTheLogStartStopsNoCopyOrLookUp(t *testing.T) {
+	t.Parallel()
 	for name, edit := range map[string]func([]byte) []byte{
 		"header": func(b []byte) []byte { clear(b[:40]); return b }, "value": corruptText("deleted"),
 	} {
@@ -209,6 +215,7 @@ func TestTiered_DamageBeforeTheLogStartStopsNoCopyOrLookUp(t *testing.T) {
 
 // The follower loads its producers from a damaged header, and its next roll saves them.
 func TestTiered_DamagedHeaderDoesNotReachTheSnapshotOfARoll(t *testing.T) {
+	t.Parallel()
 	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
 		c.CreateTopicOn(tiering.MetadataTopic, []int32{4}, "retention.ms=-1")
 		c.CreateTopicOn("__transaction_state", []int32{4})
@@ -240,6 +247,7 @@ func TestTiered_DamagedHeaderDoesNotReachTheSnapshotOfARoll(t *testing.T) {
 
 // One bit turns the leader's first epoch from 0 into 1, so that a segment seems to precede its log.
 func TestTiered_DamagedEpochFileDeletesNoSegment(t *testing.T) {
+	t.Parallel()
 	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
 		c.CreateTopicOn(tiering.MetadataTopic, []int32{4}, "retention.ms=-1")
 		c.CreateTopicOn("t", []int32{2, 3}, "remote.storage.enable=true", "local.retention.ms=1000")
@@ -270,6 +278,7 @@ func TestTiered_DamagedEpochFileDeletesNoSegment(t *testing.T) {
 
 // Both replicas have the same damage, so it is copied. The follower is down while the leader deletes its segment.
 func TestTiered_FollowerDoesNotWaitForARepairFromADamagedCopy(t *testing.T) {
+	t.Parallel()
 	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
 		c.CreateTopicOn(tiering.MetadataTopic, []int32{4}, "retention.ms=-1")
 		c.CreateTopicOn("t", []int32{2, 3}, "remote.storage.enable=true", "segment.ms=5000", "retention.ms=-1")

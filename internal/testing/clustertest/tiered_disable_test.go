@@ -10,6 +10,7 @@ import (
 // The folder of a topic that was tiered begins after its first leader epoch. A start must not take that for
 // the loss of its oldest segments.
 func TestTiered_ABrokerRestartsAfterTieringHasEnded(t *testing.T) {
+	t.Parallel()
 	config := Config{Controllers: 1, Brokers: 2, Properties: []string{
 		"metadata.log.max.snapshot.interval.ms=5000", "log.dirs=/data,/two",
 	}}

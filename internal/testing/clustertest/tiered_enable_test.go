@@ -13,6 +13,7 @@ import (
 
 // The store is down after the kill, so no listing can correct a log start that has fallen.
 func TestTiered_LogStartSurvivesAKillAroundEnabling(t *testing.T) {
+	t.Parallel()
 	for _, deletedBy := range []string{"retention", "disabling"} {
 		for _, enabled := range []string{"before", "after"} {
 			for _, survivor := range []int32{2, 3} {
@@ -60,6 +61,7 @@ func (c tieredCluster) createWithoutFirstRecord(deletedBy string) {
 
 // The checkpoint of this leader still holds the lower log start of the previous one.
 func TestTiered_EnablingSavesTheLogStartOfALeaderWhoseRetentionWasAhead(t *testing.T) {
+	t.Parallel()
 	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
 		c.CreateTopicOn(tiering.MetadataTopic, []int32{4}, "retention.ms=-1") // A new log would cause a checkpoint.
 		c.CreateTopicOn("t", []int32{2, 3})

@@ -8,6 +8,7 @@ import (
 )
 
 func TestTiered_ALeaderWithoutItsOldestSegmentDeletesNoOtherCopy(t *testing.T) {
+	t.Parallel()
 	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
 		c.CreateTopicOn(tiering.MetadataTopic, []int32{4}, "retention.ms=-1")
 		c.CreateTopicOn("t", []int32{2, 3}, "segment.ms=500", "remote.storage.enable=true",

@@ -9,6 +9,7 @@ import (
 )
 
 func TestTiered_DeletionWarnsIfTheMountIsMissing(t *testing.T) {
+	t.Parallel()
 	properties := slices.Concat(tieringProperties, []string{"kalda.remote.storage.url=file:///remote"})
 	for _, missing := range []bool{false, true} {
 		t.Run(fmt.Sprint(missing), func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 )
 
 func TestTiered_OutageEndsAlthoughAllDisksAreFull(t *testing.T) {
+	t.Parallel()
 	for name, config := range map[string]Config{"one node": {Combined: 1}, "three nodes": {Combined: 3}} {
 		t.Run(name, func(t *testing.T) {
 			runWithStore(t, config, func(t *testing.T, c tieredCluster) {
@@ -42,6 +43,7 @@ func TestTiered_OutageEndsAlthoughAllDisksAreFull(t *testing.T) {
 }
 
 func TestTiered_OutageReadsNoSegmentAgain(t *testing.T) {
+	t.Parallel()
 	for _, fault := range []storetest.Fault{storetest.Down, storetest.Hung, storetest.Late} {
 		t.Run(string(fault), func(t *testing.T) {
 			runTiered(t, []int32{2}, "", func(t *testing.T, c tieredCluster) {
@@ -64,6 +66,7 @@ func TestTiered_OutageReadsNoSegmentAgain(t *testing.T) {
 }
 
 func TestTiered_OutageOfAMountStartsNoSecondStore(t *testing.T) {
+	t.Parallel()
 	properties := slices.Concat(tieringProperties, []string{"kalda.remote.storage.url=file:///remote"})
 	Run(t, Config{Combined: 1, Properties: properties}, func(t *testing.T, cluster *Cluster) {
 		c := tieredCluster{cluster}

@@ -38,6 +38,7 @@ func (c tieredCluster) hideObjects() (restore func()) {
 }
 
 func TestTiered_FollowerKeepsSegmentsThatItsStoreLacks(t *testing.T) {
+	t.Parallel()
 	runTiered(t, []int32{2, 3}, "", func(t *testing.T, c tieredCluster) {
 		c.Store.SetFault(storetest.Down, c.Node(3).Host)
 		c.addSegments("a")
@@ -51,6 +52,7 @@ func TestTiered_FollowerKeepsSegmentsThatItsStoreLacks(t *testing.T) {
 }
 
 func TestTiered_LeaderDoesNotContinueTheLogInAnotherStore(t *testing.T) {
+	t.Parallel()
 	runTiered(t, []int32{2}, "", func(t *testing.T, c tieredCluster) {
 		c.addSegments("a")
 		restore := c.hideObjects()
@@ -64,6 +66,7 @@ func TestTiered_LeaderDoesNotContinueTheLogInAnotherStore(t *testing.T) {
 }
 
 func TestTiered_AbortAcrossTiersSurvivesACrashOfAOnceCompactedLog(t *testing.T) {
+	t.Parallel()
 	config := Config{Controllers: 1, Brokers: 3, Properties: []string{"log.cleaner.backoff.ms=500"}}
 	runWithStore(t, config, func(t *testing.T, c tieredCluster) {
 		c.CreateTopicOn("t", []int32{2}, "cleanup.policy=compact", "segment.ms=500", "min.cleanable.dirty.ratio=0")
@@ -92,6 +95,7 @@ func TestTiered_AbortAcrossTiersSurvivesACrashOfAOnceCompactedLog(t *testing.T) 
 }
 
 func TestTiered_CatchUpFromAReplicaThatMissedAnExpiry(t *testing.T) {
+	t.Parallel()
 	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
 		c.CreateTopicOn(tiering.MetadataTopic, []int32{4}, "retention.ms=-1")
 		c.CreateTopicOn("t", []int32{2, 3}, "remote.storage.enable=true", "local.retention.ms=1000")
@@ -113,6 +117,7 @@ func TestTiered_CatchUpFromAReplicaThatMissedAnExpiry(t *testing.T) {
 }
 
 func TestTiered_CatchUpOutlastsAStoreOutage(t *testing.T) {
+	t.Parallel()
 	for _, fault := range []storetest.Fault{storetest.Down, storetest.Hung} {
 		t.Run(string(fault), func(t *testing.T) {
 			runTiered(t, []int32{2, 3}, "unclean.leader.election.enable=true", func(t *testing.T, c tieredCluster) {
@@ -133,6 +138,7 @@ func TestTiered_CatchUpOutlastsAStoreOutage(t *testing.T) {
 }
 
 func TestTiered_LostRecordOfAFinishedCopyDeletesNothing(t *testing.T) {
+	t.Parallel()
 	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
 		c.CreateTopicOn(tiering.MetadataTopic, []int32{3, 4}, "unclean.leader.election.enable=true")
 		c.CreateTopicOn("t", []int32{2}, "remote.storage.enable=true", "local.retention.ms=1000")
@@ -168,6 +174,7 @@ func (c tieredCluster) tierWithAFollowerAhead() {
 }
 
 func TestTiered_FollowerWhoseRetentionWasAhead(t *testing.T) {
+	t.Parallel()
 	loseLeader := func(c tieredCluster) {
 		c.Node(2).Kill()
 		c.Node(2).Wipe()
@@ -202,6 +209,7 @@ func TestTiered_FollowerWhoseRetentionWasAhead(t *testing.T) {
 }
 
 func TestTiered_CatchUpReadsNoRemoteRecords(t *testing.T) {
+	t.Parallel()
 	runTiered(t, []int32{2, 3}, "", func(t *testing.T, c tieredCluster) {
 		c.addSegments("a", "b")
 		c.Node(3).Stop()
@@ -217,6 +225,7 @@ func TestTiered_CatchUpReadsNoRemoteRecords(t *testing.T) {
 }
 
 func TestTiered_OldLocalTimestampExpiresNoRemoteSegment(t *testing.T) {
+	t.Parallel()
 	runTiered(t, []int32{2}, "", func(t *testing.T, c tieredCluster) {
 		c.addSegments("a")
 		c.must(c.alter("remote.log.copy.disable=true", "local.retention.ms=-2"))
@@ -229,6 +238,7 @@ func TestTiered_OldLocalTimestampExpiresNoRemoteSegment(t *testing.T) {
 }
 
 func TestTiered_RebuiltQuorumKeepsTheObjectsOfAnUnknownTopic(t *testing.T) {
+	t.Parallel()
 	runWithStore(t, Config{Controllers: 3, Brokers: 1}, func(t *testing.T, c tieredCluster) {
 		broker := c.Node(4)
 		c.CreateTopicOn(tiering.MetadataTopic, []int32{4})
@@ -251,6 +261,7 @@ func TestTiered_RebuiltQuorumKeepsTheObjectsOfAnUnknownTopic(t *testing.T) {
 }
 
 func TestTiered_MetadataTopicKeepsItsPartitions(t *testing.T) {
+	t.Parallel()
 	runTiered(t, []int32{2}, "", func(t *testing.T, c tieredCluster) {
 		c.addSegments("a")
 		results, err := c.Admin().CreatePartitions(t.Context(), 1, tiering.MetadataTopic)
@@ -262,6 +273,7 @@ func TestTiered_MetadataTopicKeepsItsPartitions(t *testing.T) {
 }
 
 func TestTiered_SlowReaderOfManyPartitionsLeavesRoomForOthers(t *testing.T) {
+	t.Parallel()
 	config := Config{Combined: 1, Properties: []string{"kalda.remote.cache.bytes=4194304"}}
 	runWithStore(t, config, func(t *testing.T, c tieredCluster) {
 		const partitions, each = 8, 3
@@ -294,6 +306,7 @@ func TestTiered_SlowReaderOfManyPartitionsLeavesRoomForOthers(t *testing.T) {
 
 // The local start of replica 3 is inside the remote segment of offsets 0 to 3. After a power cut, so is its end.
 func TestTiered_CatchUpFromASourceThatEndsInsideARemoteSegment(t *testing.T) {
+	t.Parallel()
 	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
 		c.CreateTopicOn(tiering.MetadataTopic, []int32{4}, "retention.ms=-1")
 		c.setBrokerConfig("log.roll.ms", "1000", 3)
@@ -325,6 +338,7 @@ func TestTiered_CatchUpFromASourceThatEndsInsideARemoteSegment(t *testing.T) {
 
 // An unclean election cuts off the end of the remote segment in which the local log of replica 3 begins.
 func TestTiered_CatchUpFromASourceThatDivergesInsideARemoteSegment(t *testing.T) {
+	t.Parallel()
 	for _, earlier := range [][]string{nil, {"earlier"}} {
 		t.Run(fmt.Sprint(earlier), func(t *testing.T) {
 			runWithStore(t, Config{Controllers: 1, Brokers: 4}, func(t *testing.T, c tieredCluster) {
@@ -343,6 +357,7 @@ func TestTiered_CatchUpFromASourceThatDivergesInsideARemoteSegment(t *testing.T)
 }
 
 func TestTiered_NewFollowerOfALeaderThatDivergesInsideARemoteSegment(t *testing.T) {
+	t.Parallel()
 	runWithStore(t, Config{Controllers: 1, Brokers: 4}, func(t *testing.T, c tieredCluster) {
 		c.divergeInsideARemoteSegment(nil)
 		c.Node(4).Stop()
@@ -383,6 +398,7 @@ func (c tieredCluster) divergeInsideARemoteSegment(earlier []string) {
 }
 
 func TestTiered_TransactionReachesOverMoreIndexesThanAreCached(t *testing.T) {
+	t.Parallel()
 	config := Config{Combined: 1, Properties: []string{"remote.log.index.file.cache.total.size.bytes=16384"}}
 	runWithStore(t, config, func(t *testing.T, c tieredCluster) {
 		c.CreateTopicOn("t", []int32{1}, "remote.storage.enable=true", "local.retention.ms=1000")
@@ -406,6 +422,7 @@ func TestTiered_TransactionReachesOverMoreIndexesThanAreCached(t *testing.T) {
 
 // A write that has failed takes effect when its segment may have been copied again, and have expired.
 func TestTiered_LateWriteLeavesNoObject(t *testing.T) {
+	t.Parallel()
 	properties := append(slices.Clone(tieringProperties), "remote.log.manager.task.interval.ms=50")
 	Run(t, Config{Combined: 1, Properties: properties}, func(t *testing.T, cluster *Cluster) {
 		c := tieredCluster{cluster}
@@ -427,6 +444,7 @@ func TestTiered_LateWriteLeavesNoObject(t *testing.T) {
 
 // A power cut takes a follower's snapshots. It is later killed between two deletions of its retention, and leads.
 func TestTiered_AbortSurvivesACrashInsideLocalRetention(t *testing.T) {
+	t.Parallel()
 	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
 		c.CreateTopicOn(tiering.MetadataTopic, []int32{4}, "retention.ms=-1")
 		c.CreateTopicOn("__transaction_state", []int32{4})

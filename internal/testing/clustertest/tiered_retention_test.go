@@ -23,6 +23,7 @@ func countLocalSegments(n *Node, dir string) (count int) {
 
 // A move leaves more segments without snapshots than the directory's reserve has inodes.
 func TestTiered_LocalRetentionFreesInodesAfterAMove(t *testing.T) {
+	t.Parallel()
 	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
 		const segments = 14
 		n := c.Node(2)
@@ -52,6 +53,7 @@ func TestTiered_LocalRetentionFreesInodesAfterAMove(t *testing.T) {
 }
 
 func TestTiered_LocalRetentionGoesUpToDamageThatAwaitsARepair(t *testing.T) {
+	t.Parallel()
 	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
 		c.CreateTopicOn(tiering.MetadataTopic, []int32{4}, "retention.ms=-1")
 		c.CreateTopicOn("t", []int32{2, 3}, "remote.storage.enable=true", "segment.ms=1000")
@@ -75,6 +77,7 @@ func TestTiered_LocalRetentionGoesUpToDamageThatAwaitsARepair(t *testing.T) {
 }
 
 func TestTiered_TheMetadataTopicIsNeverCompacted(t *testing.T) {
+	t.Parallel()
 	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
 		c.CreateTopicOn(tiering.MetadataTopic, []int32{4}, "cleanup.policy=compact", "segment.ms=1000")
 		c.CreateTopicOn("t", []int32{2}, "remote.storage.enable=true", "local.retention.ms=1000")
@@ -88,6 +91,7 @@ func TestTiered_TheMetadataTopicIsNeverCompacted(t *testing.T) {
 
 // A metadata topic that an operator or a client has created has no retention.ms of its own.
 func TestTiered_TheMetadataTopicIgnoresTheBrokersRetention(t *testing.T) {
+	t.Parallel()
 	config := Config{Controllers: 1, Brokers: 1, Properties: []string{"log.retention.ms=30000"}}
 	runWithStore(t, config, func(t *testing.T, c tieredCluster) {
 		c.CreateTopicOn(tiering.MetadataTopic, []int32{2})
@@ -101,6 +105,7 @@ func TestTiered_TheMetadataTopicIgnoresTheBrokersRetention(t *testing.T) {
 }
 
 func TestTiered_DisabledCopiesIgnoreTheBrokersLocalRetention(t *testing.T) {
+	t.Parallel()
 	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
 		c.CreateTopicOn("t", []int32{2}, "remote.storage.enable=true", "remote.log.copy.disable=true", "retention.ms=30000")
 		c.setBrokerConfig("log.local.retention.ms", "1000", 2)
@@ -113,6 +118,7 @@ func TestTiered_DisabledCopiesIgnoreTheBrokersLocalRetention(t *testing.T) {
 
 // The active segment passes its local retention while the disk has no room to roll it.
 func TestTiered_FullDiskIsFreedAfterAStoreOutage(t *testing.T) {
+	t.Parallel()
 	for role, replicas := range map[string][]int32{"sole replica": {2}, "leader": {2, 3}, "follower": {3, 2}} {
 		t.Run(role, func(t *testing.T) {
 			runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
@@ -140,6 +146,7 @@ func TestTiered_FullDiskIsFreedAfterAStoreOutage(t *testing.T) {
 }
 
 func TestTiered_ManySegmentsAreDeletedDespiteASmallMessageLimit(t *testing.T) {
+	t.Parallel()
 	config := Config{Controllers: 1, Brokers: 2, Properties: []string{"message.max.bytes=1000"}}
 	for name, metadataLeader := range map[string]int32{"same broker": 2, "other broker": 3} {
 		t.Run(name, func(t *testing.T) {
@@ -157,6 +164,7 @@ func TestTiered_ManySegmentsAreDeletedDespiteASmallMessageLimit(t *testing.T) {
 }
 
 func TestTiered_TheMetadataTopicIgnoresTheBrokersUncleanElections(t *testing.T) {
+	t.Parallel()
 	config := Config{Controllers: 1, Brokers: 3, Properties: []string{"unclean.leader.election.enable=true"}}
 	runWithStore(t, config, func(t *testing.T, c tieredCluster) {
 		c.CreateTopicOn("t", []int32{2, 3}, "remote.storage.enable=true", "local.retention.ms=1000",
@@ -174,6 +182,7 @@ func TestTiered_TheMetadataTopicIgnoresTheBrokersUncleanElections(t *testing.T) 
 }
 
 func TestTiered_TheBrokersLocalRetentionDoesNotExtendTheTotal(t *testing.T) {
+	t.Parallel()
 	runWithStore(t, threeBrokers, func(_ *testing.T, c tieredCluster) {
 		c.setBrokerConfig("log.local.retention.ms", "86400000", 2)
 		c.CreateTopicOn("t", []int32{2}, "remote.storage.enable=true", "retention.ms=30000")

@@ -17,6 +17,7 @@ import (
 
 // An empty leader deletes the remote tier and copies segments of its own. Then the first leader returns.
 func TestTiered_DeleteRecordsEndsTheWaitAfterASecondUncleanElection(t *testing.T) {
+	t.Parallel()
 	for _, check := range []string{"consumer", "follower"} {
 		t.Run(check, func(t *testing.T) {
 			runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
@@ -57,6 +58,7 @@ func TestTiered_DeleteRecordsEndsTheWaitAfterASecondUncleanElection(t *testing.T
 
 // Two consumers each read a remote partition and a local one with a backlog, and take a while between fetches.
 func TestTiered_SlowConsumersGetRemoteRecords(t *testing.T) {
+	t.Parallel()
 	for _, pause := range []time.Duration{2 * time.Second, 6 * time.Second} {
 		t.Run(fmt.Sprint(pause), func(t *testing.T) {
 			runTiered(t, []int32{2}, "", func(t *testing.T, c tieredCluster) {
@@ -83,6 +85,7 @@ func TestTiered_SlowConsumersGetRemoteRecords(t *testing.T) {
 
 // The same with consumers that keep their connections, and pause for longer than the cache keeps a block.
 func TestTiered_SlowClientsGetRemoteRecords(t *testing.T) {
+	t.Parallel()
 	runTiered(t, []int32{2}, "", func(t *testing.T, c tieredCluster) {
 		c.CreateTopicOn("u", []int32{2}, "remote.storage.enable=true", "local.retention.ms=1000")
 		c.CreateTopicOn("local", []int32{2})
@@ -115,6 +118,7 @@ func TestTiered_SlowClientsGetRemoteRecords(t *testing.T) {
 
 // A consumer pauses once while the quota of remote reads is used up. Afterwards it fetches without a pause.
 func TestTiered_OnePauseDoesNotSlowLocalRecordsForGood(t *testing.T) {
+	t.Parallel()
 	for _, test := range []struct{ waitMs, pause int }{{10000, 0}, {4000, 6}, {10000, 6}} {
 		t.Run(fmt.Sprintf("wait=%d,pause=%d", test.waitMs, test.pause), func(t *testing.T) {
 			properties := append(slices.Clone(tieringProperties), fmt.Sprint("remote.fetch.max.wait.ms=", test.waitMs),

@@ -155,6 +155,7 @@ func (c tieredCluster) begin(id string) *kgo.Client {
 }
 
 func TestTiered_ListOffsetsSeesBothTiers(t *testing.T) {
+	t.Parallel()
 	runTiered(t, []int32{2, 3}, "", func(t *testing.T, c tieredCluster) {
 		time.Sleep(3 * time.Second)
 		c.wantOffset(partition.LatestTiered, -1)
@@ -179,6 +180,7 @@ func TestTiered_ListOffsetsSeesBothTiers(t *testing.T) {
 }
 
 func TestTiered_WipedReplicaIsRestoredAndLeads(t *testing.T) {
+	t.Parallel()
 	runTiered(t, []int32{2, 3}, "", func(t *testing.T, c tieredCluster) {
 		idempotent := c.Producer()
 		c.transact(idempotent, "a")
@@ -208,6 +210,7 @@ func TestTiered_WipedReplicaIsRestoredAndLeads(t *testing.T) {
 }
 
 func TestTiered_NewFollowerStartsAtTheLastTieredOffset(t *testing.T) {
+	t.Parallel()
 	runTiered(t, []int32{2, 3}, "segment.ms=1", func(t *testing.T, c tieredCluster) {
 		c.addSegments("a")
 		c.must(c.alter("local.retention.ms=3600000"))
@@ -251,6 +254,7 @@ func (c tieredCluster) awaitRecords(offset int64, isolation int8) (answer kmsg.F
 
 // KAFKA-17801 and KAFKA-16780.
 func TestTiered_AbortIsFoundInALaterSegmentWithoutReadingAllIndexes(t *testing.T) {
+	t.Parallel()
 	runTiered(t, []int32{2}, "", func(t *testing.T, c tieredCluster) {
 		c.addSegments("a")
 		for round := range 3 {
@@ -279,6 +283,7 @@ func TestTiered_AbortIsFoundInALaterSegmentWithoutReadingAllIndexes(t *testing.T
 }
 
 func TestTiered_AbortIsFoundInTheLocalLog(t *testing.T) {
+	t.Parallel()
 	runTiered(t, []int32{2}, "", func(t *testing.T, c tieredCluster) {
 		producer := c.begin("x")
 		c.transact(producer, "aborted")
@@ -293,6 +298,7 @@ func TestTiered_AbortIsFoundInTheLocalLog(t *testing.T) {
 }
 
 func TestTiered_StoreFaultsLoseNothingAndSpareLocalTraffic(t *testing.T) {
+	t.Parallel()
 	for _, fault := range []storetest.Fault{
 		storetest.Down, storetest.Denied, storetest.Hung, storetest.WrongBytes, storetest.Late, storetest.Throttled,
 	} {
@@ -339,6 +345,7 @@ func checkStoreFault(t *testing.T, c tieredCluster, fault storetest.Fault) {
 
 // KAFKA-17062, KAFKA-17428 and KAFKA-15802: a crash leaves segments in the states 0 and 2.
 func TestTiered_LeaderDiesAtEachCallToTheStore(t *testing.T) {
+	t.Parallel()
 	for call := range 12 { // Each of the three writes and of the three deletions counts before and after.
 		t.Run(strconv.Itoa(call), func(t *testing.T) {
 			runTiered(t, []int32{2, 3}, "", func(t *testing.T, c tieredCluster) {
@@ -377,6 +384,7 @@ func TestTiered_LeaderDiesAtEachCallToTheStore(t *testing.T) {
 
 // KAFKA-15241.
 func TestTiered_UncleanElectionHidesTheSegmentsOfTheLostHistory(t *testing.T) {
+	t.Parallel()
 	runTiered(t, []int32{2, 3}, "unclean.leader.election.enable=true", func(t *testing.T, c tieredCluster) {
 		c.addSegments("a")
 		c.Node(3).Stop()
@@ -395,6 +403,7 @@ func TestTiered_UncleanElectionHidesTheSegmentsOfTheLostHistory(t *testing.T) {
 
 // KAFKA-20732, KAFKA-16890 and KAFKA-16511.
 func TestTiered_RetentionBySizeCountsEachRecordOnce(t *testing.T) {
+	t.Parallel()
 	value := strings.Repeat("x", 10_000)
 	runTiered(t, []int32{2, 3}, "segment.ms=1 local.retention.ms=3600000 retention.bytes=45000",
 		func(t *testing.T, c tieredCluster) {
@@ -416,6 +425,7 @@ func TestTiered_RetentionBySizeCountsEachRecordOnce(t *testing.T) {
 
 // The largest retention is KAFKA-17995.
 func TestTiered_RetentionByTime(t *testing.T) {
+	t.Parallel()
 	runTiered(t, []int32{2, 3}, "retention.ms=9223372036854775807", func(t *testing.T, c tieredCluster) {
 		c.addSegments("a")
 		time.Sleep(time.Minute)
@@ -431,6 +441,7 @@ func TestTiered_RetentionByTime(t *testing.T) {
 }
 
 func TestTiered_Disabling(t *testing.T) {
+	t.Parallel()
 	runTiered(t, []int32{2, 3}, "", func(t *testing.T, c tieredCluster) {
 		c.addSegments("a")
 		for _, refused := range []string{
@@ -461,6 +472,7 @@ func TestTiered_Disabling(t *testing.T) {
 }
 
 func TestTiered_CopyLagAndQuotaDelayACopy(t *testing.T) {
+	t.Parallel()
 	configs := "segment.ms=1 local.retention.ms=60000 remote.copy.lag.ms=20000"
 	runTiered(t, []int32{2}, configs, func(t *testing.T, c tieredCluster) {
 		c.setBrokerConfig("remote.log.manager.copy.max.bytes.per.second", "20000", 2)
@@ -476,6 +488,7 @@ func TestTiered_CopyLagAndQuotaDelayACopy(t *testing.T) {
 }
 
 func TestTiered_DeletedTopicIsRemovedWhoeverWasDown(t *testing.T) {
+	t.Parallel()
 	runTiered(t, []int32{2}, "", func(t *testing.T, c tieredCluster) {
 		c.addSegments("a")
 		foreign := "p/t-AAAAAAAAAAAAAAAAAAAAAQ/0/00000000000000000007-AAAAAAAAAAAAAAAAAAAAAg"
@@ -497,6 +510,7 @@ func TestTiered_DeletedTopicIsRemovedWhoeverWasDown(t *testing.T) {
 }
 
 func TestTiered_MetadataTopicIsKeptWhileItIsNeeded(t *testing.T) {
+	t.Parallel()
 	runTiered(t, []int32{2}, "", func(t *testing.T, c tieredCluster) {
 		c.addSegments("a")
 		result, _ := c.Admin().DeleteTopic(t.Context(), tiering.MetadataTopic)
@@ -513,6 +527,7 @@ func TestTiered_MetadataTopicIsKeptWhileItIsNeeded(t *testing.T) {
 }
 
 func TestTiered_LostMetadataDeletesNothing(t *testing.T) {
+	t.Parallel()
 	runTiered(t, []int32{2}, "", func(t *testing.T, c tieredCluster) {
 		c.addSegments("a")
 		all := kadm.Offsets{tiering.MetadataTopic: {0: {Topic: tiering.MetadataTopic, At: -1}}}
@@ -539,6 +554,7 @@ func TestTiered_LostMetadataDeletesNothing(t *testing.T) {
 }
 
 func TestTiered_LostCheckpointsKeepTheRemoteSegments(t *testing.T) {
+	t.Parallel()
 	runTiered(t, []int32{2}, "", func(t *testing.T, c tieredCluster) {
 		n := c.Node(2)
 		for _, v := range []string{"a", "b", "c"} { // Each has a leader epoch of its own.
@@ -556,6 +572,7 @@ func TestTiered_LostCheckpointsKeepTheRemoteSegments(t *testing.T) {
 }
 
 func TestTiered_SingleNodeSurvivesAPowerCutAfterALocalDeletion(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1, Properties: tieringProperties}, func(t *testing.T, cluster *Cluster) {
 		c := tieredCluster{cluster}
 		c.CreateTopicOn("t", []int32{1}, "remote.storage.enable=true", "local.retention.ms=1")
@@ -569,6 +586,7 @@ func TestTiered_SingleNodeSurvivesAPowerCutAfterALocalDeletion(t *testing.T) {
 
 // KAFKA-16711.
 func TestTiered_MoveToAnotherLogDirectoryKeepsTheRemotePrefix(t *testing.T) {
+	t.Parallel()
 	config := Config{Combined: 1, Properties: append([]string{"log.dirs=/one,/two"}, tieringProperties...)}
 	Run(t, config, func(t *testing.T, cluster *Cluster) {
 		c, n := tieredCluster{cluster}, cluster.Node(1)
@@ -596,6 +614,7 @@ func TestTiered_MoveToAnotherLogDirectoryKeepsTheRemotePrefix(t *testing.T) {
 
 // KAFKA-15388.
 func TestTiered_OnceCompactedTopicIsReadAcrossItsGaps(t *testing.T) {
+	t.Parallel()
 	config := Config{Combined: 1, Properties: append([]string{"log.cleaner.backoff.ms=500"}, tieringProperties...)}
 	Run(t, config, func(t *testing.T, cluster *Cluster) {
 		c := tieredCluster{cluster}
@@ -615,6 +634,7 @@ func TestTiered_OnceCompactedTopicIsReadAcrossItsGaps(t *testing.T) {
 }
 
 func TestTiered_DamagedSegmentIsRepairedBeforeItIsCopied(t *testing.T) {
+	t.Parallel()
 	runTiered(t, []int32{2, 3}, "", func(t *testing.T, c tieredCluster) {
 		c.Store.SetFault(storetest.Down)
 		c.Produce("t", 0, "precious")
@@ -628,6 +648,7 @@ func TestTiered_DamagedSegmentIsRepairedBeforeItIsCopied(t *testing.T) {
 }
 
 func TestTiered_ShareGroupReadsRemoteRecords(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1, Properties: tieringProperties}, func(t *testing.T, cluster *Cluster) {
 		c := tieredCluster{cluster}
 		c.CreateTopicOn(offsetsTopic, []int32{1})
@@ -642,6 +663,7 @@ func TestTiered_ShareGroupReadsRemoteRecords(t *testing.T) {
 }
 
 func TestTiered_ManyPartitionsAreReadThroughASmallCache(t *testing.T) {
+	t.Parallel()
 	config := Config{Combined: 1, Properties: append([]string{"kalda.remote.cache.bytes=4194304"}, tieringProperties...)}
 	Run(t, config, func(t *testing.T, c *Cluster) {
 		const partitions, each = 12, 3

@@ -107,6 +107,7 @@ func (c tieredCluster) replay(r replay) traffic {
 }
 
 func TestTiered_ColdReadersLoadEachByteOnce(t *testing.T) {
+	t.Parallel()
 	const partitions, each, ms = 24, 1_200_000, time.Millisecond
 	for _, size := range []int{16_000, 300_000} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
@@ -134,6 +135,7 @@ func TestTiered_ColdReadersLoadEachByteOnce(t *testing.T) {
 }
 
 func TestTiered_LoadsFitTheReader(t *testing.T) {
+	t.Parallel()
 	runWithStore(t, Config{Combined: 1}, func(t *testing.T, c tieredCluster) {
 		const records, size = 2000, 16_000
 		start := c.fillRemote(1, records, size)
@@ -156,6 +158,7 @@ func TestTiered_LoadsFitTheReader(t *testing.T) {
 }
 
 func TestTiered_FetchQuotaCountsTheStoresBytes(t *testing.T) {
+	t.Parallel()
 	runWithStore(t, Config{Combined: 1}, func(t *testing.T, c tieredCluster) {
 		const rate = 200_000
 		c.fillRemote(1, 400, 16_000)
@@ -172,6 +175,7 @@ func TestTiered_FetchQuotaCountsTheStoresBytes(t *testing.T) {
 
 // No batch's checksum covers its offset or its leader epoch, and small loads cannot use the manifest's.
 func TestTiered_SmallLoadsNoticeDamagedHeaders(t *testing.T) {
+	t.Parallel()
 	for _, at := range []int{7, 15} {
 		runWithStore(t, Config{Combined: 1}, func(t *testing.T, c tieredCluster) {
 			c.fillRemote(1, 10, 40_000)
@@ -193,6 +197,7 @@ func TestTiered_SmallLoadsNoticeDamagedHeaders(t *testing.T) {
 }
 
 func TestTiered_TinySegmentsShareRoundTrips(t *testing.T) {
+	t.Parallel()
 	runWithStore(t, Config{Combined: 1}, func(t *testing.T, c tieredCluster) {
 		const segments = 64
 		c.CreateTopic("t", 1, 1, "segment.ms=1")
@@ -226,6 +231,7 @@ func TestTiered_TinySegmentsShareRoundTrips(t *testing.T) {
 }
 
 func TestTiered_BackfillRollsOnceInARetentionCheck(t *testing.T) {
+	t.Parallel()
 	properties := append(slices.Clone(tieringProperties), "log.retention.check.interval.ms=10000")
 	Run(t, Config{Combined: 1, Properties: properties}, func(t *testing.T, c *Cluster) {
 		c.CreateTopic("t", 1, 1, "remote.storage.enable=true", "local.retention.ms=1000")

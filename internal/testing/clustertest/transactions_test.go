@@ -98,6 +98,7 @@ func (p *txnProducer) wantOutcome(values ...int64) {
 }
 
 func TestTransactionsSurviveEachLeader(t *testing.T) {
+	t.Parallel()
 	for _, v2 := range []bool{false, true} {
 		for _, victim := range []string{txnStateTopic, offsetsTopic, "t"} {
 			t.Run(fmt.Sprintf("v2=%v/%s", v2, victim), func(t *testing.T) {
@@ -130,6 +131,7 @@ func TestTransactionsSurviveEachLeader(t *testing.T) {
 
 // Broker 4 has a PrepareCommit that broker 2 lacks, and leads for a while. Then broker 2 leads and aborts.
 func TestUnreplicatedCommitDecisionWritesNoMarkers(t *testing.T) {
+	t.Parallel()
 	Run(t, coordinatorCluster, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn(txnStateTopic, []int32{3, 4, 2})
 		c.CreateTopicOn(offsetsTopic, []int32{5})
@@ -155,6 +157,7 @@ func TestUnreplicatedCommitDecisionWritesNoMarkers(t *testing.T) {
 }
 
 func TestRemoteCoordinatorRefusesAWrite(t *testing.T) {
+	t.Parallel()
 	Run(t, coordinatorCluster, func(t *testing.T, c *Cluster) {
 		placeCoordinators(c)
 		refused := func(p *txnProducer, want kerr.Code) {
@@ -176,6 +179,7 @@ func TestRemoteCoordinatorRefusesAWrite(t *testing.T) {
 
 // The next transaction's first batch reaches the leader before the previous transaction's marker.
 func TestNextTransactionOvertakesTheMarker(t *testing.T) {
+	t.Parallel()
 	Run(t, coordinatorCluster, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn(txnStateTopic, []int32{3})
 		c.CreateTopicOn(offsetsTopic, []int32{3})
@@ -194,6 +198,7 @@ func TestNextTransactionOvertakesTheMarker(t *testing.T) {
 
 // The transaction log goes back to an open transaction, while t-0 has seen later epochs of its producer.
 func TestTransactionalIDRecoversFromAShortenedLog(t *testing.T) {
+	t.Parallel()
 	Run(t, coordinatorCluster, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn(txnStateTopic, []int32{3, 4}, "unclean.leader.election.enable=true")
 		c.CreateTopicOn(offsetsTopic, []int32{5})

@@ -22,6 +22,7 @@ func crashAll(c *Cluster, crashLeader func(*Node)) {
 }
 
 func TestLastLeaderCopiesWhatItLostFromKilledReplicas(t *testing.T) {
+	t.Parallel()
 	for seed, order := range [][]int32{{2, 3, 4}, {2, 4, 3}, {3, 4, 2}, {4, 2, 3}} {
 		t.Run(fmt.Sprint(order), func(t *testing.T) {
 			Run(t, threeBrokers, func(t *testing.T, c *Cluster) {
@@ -39,6 +40,7 @@ func TestLastLeaderCopiesWhatItLostFromKilledReplicas(t *testing.T) {
 }
 
 func TestLastLeaderDoesNotWaitForeverForADeadReplica(t *testing.T) {
+	t.Parallel()
 	Run(t, threeBrokers, func(t *testing.T, c *Cluster) {
 		crashAll(c, (*Node).Kill)
 		c.Start(c.Node(2), c.Node(3))
@@ -56,6 +58,7 @@ func allowUncleanElection(t *testing.T, c *Cluster) {
 }
 
 func TestWipedLeaderCopiesTheWholeLogWhenElected(t *testing.T) {
+	t.Parallel()
 	Run(t, threeBrokers, func(t *testing.T, c *Cluster) {
 		crashAll(c, (*Node).Wipe)
 		c.Start(c.Node(2), c.Node(3), c.Node(4))
@@ -67,6 +70,7 @@ func TestWipedLeaderCopiesTheWholeLogWhenElected(t *testing.T) {
 }
 
 func TestUncleanLeaderDropsItsDivergedTailForANewerEpoch(t *testing.T) {
+	t.Parallel()
 	Run(t, threeBrokers, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3, 4})
 		c.Produce("t", 0, "a")

@@ -39,6 +39,7 @@ func writeAndWait(t *testing.T, n *Node, value string, options ...kgo.Opt) *meta
 }
 
 func TestUnreachableLeader_HandsOverUntilItIsRepaired(t *testing.T) {
+	t.Parallel()
 	for name, fault := range map[string]func(*Cluster){
 		"closed port": func(c *Cluster) { closePort(c, c.Node(2)) },
 		"cut off": func(c *Cluster) {
@@ -68,6 +69,7 @@ func TestUnreachableLeader_HandsOverUntilItIsRepaired(t *testing.T) {
 }
 
 func TestUnreachableLeader_ReturnsALeadershipThatItGotUnderLoad(t *testing.T) {
+	t.Parallel()
 	withLeaderOnBroker2(t, func(t *testing.T, c *Cluster) {
 		closePort(c, c.Node(2))
 		writeAndWait(t, c.Node(2), "b")
@@ -88,6 +90,7 @@ func TestUnreachableLeader_ReturnsALeadershipThatItGotUnderLoad(t *testing.T) {
 }
 
 func TestUnreachableLeader_KeepsWhatItAloneAcknowledged(t *testing.T) {
+	t.Parallel()
 	withLeaderOnBroker2(t, func(t *testing.T, c *Cluster) {
 		closePort(c, c.Node(2))
 		p := writeAndWait(t, c.Node(2), "b", kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
@@ -101,6 +104,7 @@ func TestUnreachableLeader_KeepsWhatItAloneAcknowledged(t *testing.T) {
 }
 
 func TestUnreachableLeader_StaysIfNobodyWouldLeadBetter(t *testing.T) {
+	t.Parallel()
 	for name, fault := range map[string]func(*Cluster){
 		"dead followers": func(c *Cluster) { c.Isolate(c.Node(3), c.Node(4)) },
 		"no quorum": func(c *Cluster) {
@@ -134,6 +138,7 @@ func TestUnreachableLeader_StaysIfNobodyWouldLeadBetter(t *testing.T) {
 }
 
 func TestUnreachableLeader_HandsOverInZooKeeperMode(t *testing.T) {
+	t.Parallel()
 	long.Test(t)
 	for _, isController := range []bool{false, true} {
 		t.Run(fmt.Sprint("controller ", isController), func(t *testing.T) {
@@ -159,6 +164,7 @@ func TestUnreachableLeader_HandsOverInZooKeeperMode(t *testing.T) {
 }
 
 func TestUnreachableLeader_IsNotElectedAfterItsRestart(t *testing.T) {
+	t.Parallel()
 	withLeaderOnBroker2(t, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("pair", []int32{3, 2}) // Broker 2 fetches this one at once, so its own traffic works.
 		c.Node(2).Stop()
@@ -175,6 +181,7 @@ func TestUnreachableLeader_IsNotElectedAfterItsRestart(t *testing.T) {
 }
 
 func TestUnreachableLeader_IsTheLastChoiceForNewLeaderships(t *testing.T) {
+	t.Parallel()
 	withLeaderOnBroker2(t, func(t *testing.T, c *Cluster) {
 		closePort(c, c.Node(2))
 		writeAndWait(t, c.Node(2), "b")

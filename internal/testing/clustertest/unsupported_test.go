@@ -63,6 +63,7 @@ func wantStartRefused(t *testing.T, n *Node, text string) error {
 }
 
 func TestUnusableRetention_KeepsRecordsUntilItIsCorrected(t *testing.T) {
+	t.Parallel()
 	runWithMetadataStore(t, func(t *testing.T, c *Cluster, _ metadataStore, _ []*Node) {
 		c.Produce("t", 0, "a")
 		setUncheckedConfig(c, "t", "retention.ms", "3.1536E10")
@@ -80,6 +81,7 @@ func TestUnusableRetention_KeepsRecordsUntilItIsCorrected(t *testing.T) {
 }
 
 func TestTieredTopic_IsRefusedByName(t *testing.T) {
+	t.Parallel()
 	runWithMetadataStore(t, func(t *testing.T, c *Cluster, _ metadataStore, brokers []*Node) {
 		n, other := brokers[0], brokers[1]
 		c.CreateTopicOn("tiered", []int32{n.ID})
@@ -111,6 +113,7 @@ func TestTieredTopic_IsRefusedByName(t *testing.T) {
 }
 
 func TestTieredTopic_IsHandedOverAndServedAgainWhenTieringEnds(t *testing.T) {
+	t.Parallel()
 	runWithMetadataStore(t, func(t *testing.T, c *Cluster, _ metadataStore, brokers []*Node) {
 		c.Produce("t", 0, "a")
 		setUncheckedConfig(c, "t", "remote.storage.enable", "true")
@@ -123,6 +126,7 @@ func TestTieredTopic_IsHandedOverAndServedAgainWhenTieringEnds(t *testing.T) {
 }
 
 func TestController_StopsAtMetadataThatItCannotServe(t *testing.T) {
+	t.Parallel()
 	for want, r := range map[string]record.Metadata{
 		"metadata.version is at level 99":   &record.FeatureLevel{Name: meta.FeatureMetadata, Level: 99},
 		"transaction.version is at level 9": &record.FeatureLevel{Name: meta.FeatureTransaction, Level: 9},
@@ -151,6 +155,7 @@ func TestController_StopsAtMetadataThatItCannotServe(t *testing.T) {
 
 // The last step of Apache's migration replaces the controllers, while the state is still "migrating".
 func TestController_LeadsOnceAllBrokersHaveLeftZooKeeper(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{Combined: 1}, func(_ *testing.T, c *Cluster) {
 		c.Nodes[0].Stop()
 		injectMetadata(c, c.Nodes[0], &record.ZkMigrationState{State: 1})

@@ -37,6 +37,7 @@ func createAsOldTool(c *Cluster, path, data string) {
 
 // The cut-off node goes on believing that it leads its partitions and, the first time, the cluster.
 func TestZKControllerSessionExpiry(t *testing.T) {
+	t.Parallel()
 	runOnZooKeeper(t, func(t *testing.T, c *Cluster) {
 		c.CreateTopic("t", 3, 3, "min.insync.replicas=2")
 		w := c.StartWorkload("t", 3)
@@ -61,6 +62,7 @@ func TestZKControllerSessionExpiry(t *testing.T) {
 }
 
 func TestZKControllerCrashesAndStops(t *testing.T) {
+	t.Parallel()
 	runOnZooKeeper(t, func(_ *testing.T, c *Cluster) {
 		c.CreateTopic("t", 3, 3, "min.insync.replicas=2")
 		w := c.StartWorkload("t", 3)
@@ -79,6 +81,7 @@ func TestZKControllerCrashesAndStops(t *testing.T) {
 }
 
 func TestLeadersServeWhileZooKeeperIsDown(t *testing.T) {
+	t.Parallel()
 	runOnZooKeeper(t, func(t *testing.T, c *Cluster) {
 		c.CreateTopic("t", 1, 3)
 		controller := c.ZKController()
@@ -102,6 +105,7 @@ func TestLeadersServeWhileZooKeeperIsDown(t *testing.T) {
 }
 
 func TestZKTopicDeletedWhileReplicaIsDown(t *testing.T) {
+	t.Parallel()
 	runOnZooKeeper(t, func(t *testing.T, c *Cluster) {
 		c.CreateTopic("t", 1, 3)
 		c.Produce("t", 0, "old")
@@ -124,6 +128,7 @@ func TestZKTopicDeletedWhileReplicaIsDown(t *testing.T) {
 }
 
 func TestZKRequestsOfOldTools(t *testing.T) {
+	t.Parallel()
 	runOnZooKeeper(t, func(t *testing.T, c *Cluster) {
 		createAsOldTool(c, "/brokers/topics/bad", "{")
 		createAsOldTool(c, "/brokers/topics/t", `{"version":1,"partitions":{"0":[1,2]}}`)
@@ -149,6 +154,7 @@ func TestZKRequestsOfOldTools(t *testing.T) {
 }
 
 func TestZKLeaderWithFailedDiskHandsOver(t *testing.T) {
+	t.Parallel()
 	runOnZooKeeper(t, func(t *testing.T, c *Cluster) {
 		values, n := append(fillReplicas(c), "during"), c.Node(1)
 		n.Faults().Fail(vfs.OpWrite, firstSegment, 1, vfs.Fault{Err: syscall.EIO, Forever: true})
@@ -164,6 +170,7 @@ func TestZKLeaderWithFailedDiskHandsOver(t *testing.T) {
 // The controller raises the leader epoch whenever it rejects an ISR. The leader cannot tell that a follower
 // is shutting down, and proposes it for as long as it fetches.
 func TestZKIneligibleFollowerDoesNotChurnLeaderEpochs(t *testing.T) {
+	t.Parallel()
 	runOnZooKeeper(t, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{1, 2, 3})
 		_, err := c.ZKController().Request(t.Context(), &kmsg.ControlledShutdownRequest{BrokerID: 3, BrokerEpoch: -1})

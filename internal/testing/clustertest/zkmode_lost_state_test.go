@@ -15,6 +15,7 @@ import (
 
 // The state znode of an offline partition is deleted by hand, and the partition is reassigned.
 func TestZKPartitionWithoutStateKeepsItsRecords(t *testing.T) {
+	t.Parallel()
 	t.Run("grown", func(t *testing.T) { reassignWithoutState(t, "1,2", 1, 2) })
 	t.Run("moved", func(t *testing.T) { reassignWithoutState(t, "2", 2) })
 }
@@ -33,6 +34,7 @@ func reassignWithoutState(t *testing.T, target string, isr ...int32) {
 
 // A controller that dies after it has written the assignment, and before the state, leaves the same znodes.
 func TestZKPartitionWithoutStateKeepsItsRecordsDuringAReassignment(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{ZooKeepers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{1})
 		c.Produce("t", 0, "a", "b")
@@ -48,6 +50,7 @@ func TestZKPartitionWithoutStateKeepsItsRecordsDuringAReassignment(t *testing.T)
 
 // The new replica has taken over, and the old one was cut off without a restart.
 func TestZKPartitionWithoutStateKeepsTheRecordsOfANewReplica(t *testing.T) {
+	t.Parallel()
 	t.Run("continued", func(t *testing.T) { loseStateAfterTakeover(t, false, 1, 2) })
 	t.Run("moved back", func(t *testing.T) { loseStateAfterTakeover(t, true, 1) })
 }
@@ -69,6 +72,7 @@ func loseStateAfterTakeover(t *testing.T, moveBack bool, isr ...int32) {
 
 // Broker 1 wins the unclean election, and the reassignment is given up before it has copied from broker 2.
 func TestZKPartitionWithoutStateKeepsTheSourceOfItsLeader(t *testing.T) {
+	t.Parallel()
 	for name, target := range map[string][]int32{"replaced": {1}, "cancelled": nil} {
 		t.Run(name, func(t *testing.T) {
 			runWithOutdatedFirstReplica(t, func(t *testing.T, c *Cluster) {
@@ -98,6 +102,7 @@ func TestZKPartitionWithoutStateKeepsTheSourceOfItsLeader(t *testing.T) {
 }
 
 func TestZKPartitionWithoutStateKeepsItsRecordsInAnUncleanElection(t *testing.T) {
+	t.Parallel()
 	for _, restarted := range [][]int32{nil, {1}, {1, 2}} {
 		t.Run(fmt.Sprint("restarted ", restarted), func(t *testing.T) {
 			runWithOutdatedFirstReplica(t, func(t *testing.T, c *Cluster) {
@@ -124,6 +129,7 @@ func runWithOutdatedFirstReplica(t *testing.T, test func(*testing.T, *Cluster)) 
 
 // Each round cuts off the first replica, writes a record without it, and deletes the state. No broker restarts.
 func TestZKPartitionWithoutStateKeepsItsRecordsEachTime(t *testing.T) {
+	t.Parallel()
 	paths := []string{znode.PartitionStatePath("t", 0), znode.PartitionPath("t", 0), znode.PartitionsPath("t")}
 	for name, deleted := range map[string][]string{
 		"state": paths[:1], "partition": paths[:2], "all partitions": paths,
@@ -153,6 +159,7 @@ func TestZKPartitionWithoutStateKeepsItsRecordsEachTime(t *testing.T) {
 
 // Broker 3 has missed the records. Apache Kafka elects broker 1, which returns first, and lets 3 catch up.
 func TestZKPartitionWithoutStateKeepsItsRecordsWhenItShrinks(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{ZooKeepers: 1, Brokers: 3}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{1, 3})
 		c.Node(3).Stop()
@@ -216,6 +223,7 @@ func wantRecordsOn(t *testing.T, c *Cluster, isr ...int32) {
 
 // The winner is empty, and could not copy the records if its leader epoch were below theirs.
 func TestZKPartitionWithoutStateCopiesRecordsOfALaterEpoch(t *testing.T) {
+	t.Parallel()
 	Run(t, Config{ZooKeepers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{1})
 		for range 3 {

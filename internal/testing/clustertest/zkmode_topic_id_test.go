@@ -11,6 +11,7 @@ import (
 
 // A tool older than Kafka 2.8 drops a topic's id from its znode, and the next controller makes up a new one.
 func TestZKTopicWithANewIDKeepsItsOffsets(t *testing.T) {
+	t.Parallel()
 	config := Config{ZooKeepers: 1, Brokers: 2, Properties: []string{"offsets.topic.replication.factor=1"}}
 	Run(t, config, func(t *testing.T, c *Cluster) {
 		coordinator := c.Node(1)
