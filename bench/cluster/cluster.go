@@ -11,6 +11,8 @@ import (
 	"os"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/sasl"
+
 	"github.com/kalda/kalda/bench/slow"
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/test/launch"
@@ -19,8 +21,11 @@ import (
 // cluster is a set of nodes on this machine.
 type cluster struct {
 	kind   string
-	nodes  []*node // by node id
+	nodes  []*node // by node id, which starts at 1 in the cluster of kalda init and otherwise at 0
 	topics int     // created so far
+
+	fleetTopics int    // that exist
+	initDir     string // what kalda init wrote, if the nodes use it
 
 	zooKeeper *launch.ZooKeeper // only in ZooKeeper mode
 	security  security
@@ -42,8 +47,9 @@ type cluster struct {
 
 type node struct {
 	*launch.Kafka
-	addr string
-	tls  *tls.Config // nil: plaintext
+	addr  string
+	tls   *tls.Config    // nil: plaintext
+	login sasl.Mechanism // nil: none
 }
 
 // serverProperties leave everything at its default, except that deleted data leaves the disk soon.
@@ -73,6 +79,9 @@ func newCluster(o *options, kind string, r row) (_ *cluster, err error) {
 	if kind == kaldaZK || kind == apacheZK {
 		return c, c.useZooKeeper(o)
 	}
+	if r.security == withInit {
+		return c, c.useInit(o)
+	}
 	var client *tls.Config
 	secured := ""
 	c.hasACLs = r.security == withACLs && (kind == kalda || o.baseline == "")
@@ -97,9 +106,11 @@ func newCluster(o *options, kind string, r row) (_ *cluster, err error) {
 	})
 }
 
+func (c *cluster) node(id int32) *node { return c.nodes[int(id)-c.nodes[0].ID] }
+
 // start starts the nodes that are down, and waits until every node lists all of them.
 func (c *cluster) start(ctx context.Context) error {
-	for id, n := range c.nodes {
+	for _, n := range c.nodes {
 		if n.Running() {
 			continue
 		}
@@ -107,16 +118,16 @@ func (c *cluster) start(ctx context.Context) error {
 			return err
 		}
 		clear(c.warmedBy)
-		fmt.Fprintf(os.Stderr, "# %s node %d: %s, process %d\n", c.kind, id, n.addr, n.Pid())
+		fmt.Fprintf(os.Stderr, "# %s node %d: %s, process %d\n", c.kind, n.ID, n.addr, n.Pid())
 	}
 	return c.retry(ctx, func() error {
-		for id, n := range c.nodes {
+		for _, n := range c.nodes {
 			m, err := n.metadata(ctx)
 			if err != nil {
 				return err
 			}
 			if len(m.Brokers) != len(c.nodes) {
-				return fmt.Errorf("node %d lists %d brokers", id, len(m.Brokers))
+				return fmt.Errorf("node %d lists %d brokers", n.ID, len(m.Brokers))
 			}
 		}
 		return nil
@@ -129,6 +140,9 @@ func (c *cluster) remove() {
 	for _, n := range c.nodes {
 		_ = n.Kill() // It may be down already.
 		err = errors.Join(err, os.RemoveAll(n.Data))
+	}
+	if c.initDir != "" {
+		err = errors.Join(err, os.RemoveAll(c.initDir))
 	}
 	if c.zooKeeper != nil {
 		err = errors.Join(err, c.zooKeeper.Kill(), os.RemoveAll(c.zooKeeper.Data))

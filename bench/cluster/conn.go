@@ -40,7 +40,11 @@ func (n *node) dial(ctx context.Context) (*conn, error) {
 	if n.tls != nil {
 		stream = tls.Client(c, n.tls)
 	}
-	return &conn{Conn: stream, reader: bufio.NewReader(stream)}, nil
+	opened := &conn{Conn: stream, reader: bufio.NewReader(stream)}
+	if n.login == nil {
+		return opened, nil
+	}
+	return opened, opened.logIn(ctx, n.login)
 }
 
 // call makes one request on a connection of its own.

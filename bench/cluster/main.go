@@ -98,6 +98,7 @@ func run(o *options, names []string) error {
 		return err
 	}
 	b := &benchmark{options: o, clusters: map[string]*cluster{}, cache: pageCache{dir: o.env.Work}}
+	b.fleetMix = newFleetMix(rows)
 	b.results.Out = os.Stdout
 	var failures []error
 	for _, r := range rows {
@@ -125,6 +126,7 @@ type benchmark struct {
 	cache    pageCache
 	results  compare.Results
 	java     *javaClients // while a row needs them
+	fleetMix fleetMix
 }
 
 func (b *benchmark) runRow(ctx context.Context, r row) (err error) {
@@ -167,7 +169,7 @@ func (b *benchmark) sides(r row) []string {
 	if b.apache == "" {
 		return []string{ours}
 	}
-	if err := checkApacheLimits(r.partitions); err != nil {
+	if err := checkApacheLimits(r.partitions + r.fleetPartitions()); err != nil {
 		b.results.Note("%s: Apache is not run: %v", r.name, err)
 		return []string{ours}
 	}
@@ -178,7 +180,7 @@ func (b *benchmark) sides(r row) []string {
 }
 
 func (b *benchmark) measure(ctx context.Context, r row, side string, d time.Duration) ([]figure, error) {
-	setUpLimit := 10*time.Minute + time.Duration(r.partitions)*20*time.Millisecond
+	setUpLimit := 10*time.Minute + time.Duration(r.partitions+r.fleetPartitions())*20*time.Millisecond
 	ctx, cancel := context.WithTimeout(ctx, setUpLimit+b.warmup+2*d)
 	defer cancel()
 	if side == compare.Control {
@@ -190,6 +192,9 @@ func (b *benchmark) measure(ctx context.Context, r row, side string, d time.Dura
 	}
 	c, err := b.cluster(ctx, side, r)
 	if err != nil {
+		return nil, err
+	}
+	if err := c.growFleet(ctx, r.fleetTopics); err != nil {
 		return nil, err
 	}
 	syscall.Sync() // nobody waits for the writeback of an earlier measurement
@@ -231,7 +236,7 @@ func (b *benchmark) cpuOfOthers(measured *cluster) (sum time.Duration, _ error) 
 func (b *benchmark) cluster(ctx context.Context, kind string, r row) (c *cluster, err error) {
 	for k, c := range b.clusters {
 		sameNetwork := len(c.nodes) == r.nodes && c.security == r.security && c.delayed == r.delayed
-		if !sameNetwork || c.settings != b.settings(k, r) {
+		if !sameNetwork || c.settings != b.settings(k, r) || c.fleetTopics > r.fleetTopics {
 			c.remove()
 			delete(b.clusters, k)
 		}
@@ -244,10 +249,16 @@ func (b *benchmark) cluster(ctx context.Context, kind string, r row) (c *cluster
 		b.clusters[kind] = c
 	}
 	c.java, c.flushEveryWrite = b.java, r.durability == bothSynced && b.isApache(kind)
-	if err := c.start(ctx); err != nil || existed || !c.hasACLs {
+	if err := c.start(ctx); err != nil || existed {
 		return c, err
 	}
-	return c, c.createACLs(ctx)
+	switch {
+	case c.hasACLs:
+		err = c.createACLs(ctx)
+	case c.security == withInit:
+		err = c.useOrdinaryUser(ctx)
+	}
+	return c, err
 }
 
 // isApache reports whether that side runs Apache's servers, and not a Kalda binary.

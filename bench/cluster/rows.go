@@ -19,12 +19,14 @@ type row struct {
 	load          string // the name without its prefixes
 	nodes, rounds int
 	duration      time.Duration
-	steadyLoad    bool // gets a warm-up and a control
-	bulk          bool // writes gigabytes
-	zooKeeper     bool // measures ZooKeeper mode
-	javaClients   bool // runs Apache's clients
-	partitions    int  // of a row that measures their cost on new nodes
-	delayed       bool // has a prefix of package slow
+	steadyLoad    bool   // gets a warm-up and a control
+	bulk          bool   // writes gigabytes
+	zooKeeper     bool   // measures ZooKeeper mode
+	javaClients   bool   // runs Apache's clients
+	partitions    int    // of a row that measures their cost on new nodes
+	delayed       bool   // has a prefix of package slow
+	fleetCase     string // empty if the row is not of the fleet
+	fleetTopics   int
 	conditions    slow.Conditions
 	limit         limit // nil if the row states none
 	durability    durability
@@ -53,12 +55,15 @@ const rowsHelp = `other rows: consume slow-consumers moves moves-10mb produce-on
   zk-produce-64k zk-produce-sync zk-consume zk-latency
   small-writes transactions saturated silent-broker silent-controller kraft-snapshot
   bulk-N refill-N produce-64k-N produce-sync-N; partitions-N and zk-takeover-N for a multiple of 100
-prefixes, in this order: rttMS-, fsyncMS-, synced- or both-synced-, tls- or acls-, single-`
+  fleet-apps fleet-wide fleet-fanout fleet-connect fleet-commit fleet-by-time fleet-metadata fleet-ends
+  fleet for those eight; the last three also with -N partitions, a multiple of 12 from 720
+prefixes, in this order: rttMS-, fsyncMS-, synced- or both-synced-, tls- or acls- or init-, single-`
 
 func selectRows(names []string) ([]row, error) {
 	if len(names) == 0 {
 		names = defaultRows
 	}
+	names = expandFleet(names)
 	rows := make([]row, len(names))
 	for i, name := range names {
 		r := rowNamed(name)
@@ -70,6 +75,14 @@ func selectRows(names []string) ([]row, error) {
 		}
 		if r.delayed && (r.security == withTLS || r.zooKeeper || r.javaClients) {
 			return nil, fmt.Errorf("row %q: delays are not set up for TLS, ZooKeeper or Java's clients", name)
+		}
+		isFleet, threeNear := r.fleetCase != "", r.nodes == 3 && !r.delayed && !r.zooKeeper
+		if isFleet && (!threeNear || r.security == withACLs || r.durability == bothSynced) {
+			return nil, fmt.Errorf("row %q: the fleet takes only the prefixes synced-, tls- and init-", name)
+		}
+		canLogIn := isFleet || strings.HasPrefix(r.load, "produce-")
+		if r.security == withInit && (!threeNear || !canLogIn) {
+			return nil, fmt.Errorf("row %q: init- is for the fleet and produce rows on three near nodes", name)
 		}
 		rows[i] = r
 	}
@@ -95,7 +108,7 @@ func rowNamed(name string) row {
 	r := row{name: name, nodes: 3, rounds: compare.DefaultRounds, duration: compare.DefaultDuration}
 	r.conditions, r.load, r.delayed = slow.CutPrefix(name)
 	r.durability = cutPrefix(&r.load, kaldaSynced, bothSynced)
-	r.security = cutPrefix(&r.load, withTLS, withACLs)
+	r.security = cutPrefix(&r.load, withTLS, withACLs, withInit)
 	if cutPrefix(&r.load, "single-") != "" {
 		r.nodes = 1
 	}
@@ -104,6 +117,7 @@ func rowNamed(name string) row {
 		r.load, r.zooKeeper = strings.TrimPrefix(r.load, "zk-"), true
 	}
 	r.chooseSteadyLoad()
+	r.chooseFleetCase()
 	r.steadyLoad = r.measure != nil
 	if !r.steadyLoad {
 		r.chooseEvent()

@@ -26,3 +26,25 @@ func TestRowNames(t *testing.T) {
 		t.Errorf("got %+v", r)
 	}
 }
+
+func TestFleetRows(t *testing.T) {
+	rows, err := selectRows([]string{"init-produce-sync-12", "init-fleet", "fleet-ends-7200"})
+	if err != nil || len(rows) != 10 {
+		t.Fatalf("%d rows: %v", len(rows), err)
+	}
+	if r := rows[1]; r.name != "init-fleet-apps" || r.security != withInit || r.fleetPartitions() != 720 {
+		t.Errorf("got %+v", r)
+	}
+	if r := rows[9]; !r.steadyLoad || r.fleetPartitions() != 7200 {
+		t.Errorf("got %+v", r)
+	}
+	if mix := newFleetMix(rows[8:]); len(mix) != 1 || mix[0].name != "ends" {
+		t.Errorf("two rows of ends are warmed up with %+v", mix)
+	}
+	for name := range strings.FieldsSeq(`fleet-apps-7200 fleet-ends-12 fleet-ends-1000 rtt2-fleet single-fleet
+		acls-fleet init-java-group init-single-produce-one init-zk-produce-sync`) {
+		if _, err := selectRows([]string{name}); err == nil {
+			t.Errorf("%s was accepted", name)
+		}
+	}
+}

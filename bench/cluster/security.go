@@ -29,14 +29,17 @@ const (
 	withTLS security = "tls-"
 	// withACLs adds an authorizer and aclCount ACLs, except to a -baseline, which so shows their cost.
 	withACLs security = "acls-"
+	// withInit is the cluster that kalda init writes. Apache's nodes get the same TLS, logins and ACLs.
+	withInit security = "init-"
 
 	aclCount = 10_000
 )
 
-// tlsProperties names one cipher suite, because Java would choose the slower AES-256.
-const tlsProperties = `listener.security.protocol.map=PLAINTEXT:SSL,CONTROLLER:SSL
+// cipherSuiteProperty names one cipher suite, because Java would choose the slower AES-256.
+const cipherSuiteProperty = "ssl.cipher.suites=TLS_AES_128_GCM_SHA256\n"
+
+const tlsProperties = cipherSuiteProperty + `listener.security.protocol.map=PLAINTEXT:SSL,CONTROLLER:SSL
 inter.broker.listener.name=PLAINTEXT
-ssl.cipher.suites=TLS_AES_128_GCM_SHA256
 ssl.keystore.type=PEM
 ssl.keystore.key=%s
 ssl.keystore.certificate.chain=%[2]s

@@ -28,16 +28,28 @@ type timings struct {
 // repeat times an operation over and over, until it fails.
 func (t *timings) repeat(operation func() error) error {
 	for {
-		start := time.Now()
-		if err := operation(); err != nil {
+		if err := t.measure(operation); err != nil {
 			return err
 		}
-		t.count.Add(1)
-		t.mu.Lock()
-		if len(t.samples) < maxTimings {
-			t.samples = append(t.samples, time.Since(start))
-		}
-		t.mu.Unlock()
+	}
+}
+
+// measure runs an operation, and records it if it succeeds.
+func (t *timings) measure(operation func() error) error {
+	start := time.Now()
+	if err := operation(); err != nil {
+		return err
+	}
+	t.add(time.Since(start))
+	return nil
+}
+
+func (t *timings) add(took time.Duration) {
+	t.count.Add(1)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(t.samples) < maxTimings {
+		t.samples = append(t.samples, took)
 	}
 }
 

@@ -171,7 +171,8 @@ func (c *cluster) checkInSync(ctx context.Context, t *topic) error {
 		if p.Leader < 0 || len(p.ISR) < len(c.nodes) {
 			return fmt.Errorf("%s-%d has leader %d and ISR %v", t.name, p.Partition, p.Leader, p.ISR)
 		}
-		t.led[c.nodes[p.Leader]] = append(t.led[c.nodes[p.Leader]], p.Partition)
+		leader := c.node(p.Leader)
+		t.led[leader] = append(t.led[leader], p.Partition)
 	}
 	return kerr.ErrorForCode(m.Topics[0].ErrorCode)
 }

@@ -37,6 +37,9 @@ func (b *benchmark) warmUp(ctx context.Context, r row, side string) error {
 	if r.delayed {
 		r.load, r.measure, r.steadyLoad, r.conditions = "mixed", measureMixedLoad, true, slow.Conditions{}
 	}
+	if r.fleetCase != "" {
+		r.load, r.measure = "fleet", b.fleetMix.run
+	}
 	hasJVM := r.javaClients || side == apache && b.baseline == ""
 	if !r.steadyLoad || !hasJVM || side == compare.Control || b.warmup <= 0 {
 		return nil

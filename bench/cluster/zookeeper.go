@@ -33,7 +33,7 @@ func (c *cluster) adminNode(ctx context.Context) (*node, error) {
 	if err != nil || m.ControllerID < 0 {
 		return nil, errors.Join(errors.New("found no controller"), err)
 	}
-	return c.nodes[m.ControllerID], nil
+	return c.node(m.ControllerID), nil
 }
 
 func (c *cluster) callAdmin(ctx context.Context, req kmsg.Request, resp kmsg.Response) error {
