@@ -1,5 +1,5 @@
-// Command chart draws the chart of docs/reference/performance.md from the files in bench/results. Run it in the
-// repository's root.
+// Command chart writes the chart and the first table of docs/reference/performance.md from the files in
+// bench/results. Run it in the repository's root.
 package main
 
 import (
@@ -10,9 +10,13 @@ import (
 	"strings"
 )
 
-const chartFile = "docs/reference/performance.svg"
+const (
+	chartFile  = "docs/reference/performance.svg"
+	pageFile   = "docs/reference/performance.md"
+	resultsDir = "bench/results/"
+)
 
-// bar is the rate of one row of a benchmark.
+// bar is one figure of one row of a benchmark.
 type bar struct{ label, row, figure string }
 
 type group struct {
@@ -50,48 +54,85 @@ var groups = []group{
 }
 
 func main() {
-	ratios, err := readRatios(os.DirFS("."))
-	if err == nil {
-		err = os.WriteFile(chartFile, draw(ratios), 0o644)
-	}
+	files, err := generate(os.DirFS("."))
 	if err != nil {
 		log.Fatal(err)
 	}
+	for path, content := range files {
+		if err := os.WriteFile(path, content, 0o644); err != nil {
+			log.Fatal(err)
+		}
+	}
+}
+
+// generate returns the chart and the page, by their paths.
+func generate(repository fs.FS) (map[string][]byte, error) {
+	all, err := readResults(repository)
+	if err != nil {
+		return nil, err
+	}
+	oldPage, err := fs.ReadFile(repository, pageFile)
+	if err != nil {
+		return nil, err
+	}
+	page, err := withTable(string(oldPage), all)
+	return map[string][]byte{chartFile: draw(all.ratios()), pageFile: []byte(page)}, err
 }
 
 type figureID struct{ row, figure string }
 
-// readRatios returns the ratios to Apache. The files' names begin with their dates, and the latest result wins.
-func readRatios(repository fs.FS) (map[figureID]float64, error) {
-	paths, err := fs.Glob(repository, "bench/results/*.txt")
-	ratios := map[figureID]float64{}
+// result is one line of a table that package compare has printed.
+type result struct {
+	file                            string // in resultsDir
+	kalda, apache                   string
+	ratio, lowest, highest, control string
+}
+
+// results has the latest comparison of each figure with Apache.
+type results map[figureID]result
+
+// readResults reads the files in the order of their names, which begin with their dates.
+func readResults(repository fs.FS) (results, error) {
+	paths, err := fs.Glob(repository, resultsDir+"*.txt")
+	all := results{}
 	for _, path := range paths {
 		text, err := fs.ReadFile(repository, path)
 		if err != nil {
 			return nil, err
 		}
-		addRatios(ratios, string(text))
+		all.add(strings.TrimPrefix(path, resultsDir), string(text))
 	}
-	return ratios, err
+	return all, err
 }
 
-// addRatios reads the tables that package compare prints, unless a JVM was still warming up.
-func addRatios(ratios map[figureID]float64, text string) {
+// add reads the tables of one file, unless a JVM was still warming up.
+func (all results) add(file, text string) {
 	if strings.Contains(text, "NOT LEVEL") {
 		return
 	}
-	const row, figure, ours, base, ratio = 0, 1, 2, 3, 4
+	const row, figure, ours, base, ratio, lowest, highest, control = 0, 1, 2, 3, 4, 5, 6, 7
 	againstApache := false
 	for line := range strings.Lines(text) {
 		cells := strings.Split(strings.TrimPrefix(line, "| "), " | ")
-		if len(cells) <= ratio {
-			continue
-		}
-		if cells[row] == "row" {
+		switch {
+		case len(cells) <= control:
+		case cells[row] == "row":
 			againstApache = cells[ours] == "Kalda" && cells[base] == "Apache"
-		}
-		if value, err := strconv.ParseFloat(cells[ratio], 64); err == nil && againstApache {
-			ratios[figureID{cells[row], cells[figure]}] = value
+		case againstApache && cells[ratio] != "-":
+			all[figureID{cells[row], cells[figure]}] = result{
+				file: file, kalda: cells[ours], apache: cells[base],
+				ratio: cells[ratio], lowest: cells[lowest], highest: cells[highest], control: cells[control],
+			}
 		}
 	}
+}
+
+func (all results) ratios() map[figureID]float64 {
+	ratios := map[figureID]float64{}
+	for id, r := range all {
+		if value, err := strconv.ParseFloat(r.ratio, 64); err == nil {
+			ratios[id] = value
+		}
+	}
+	return ratios
 }

@@ -103,6 +103,7 @@ func run(o *options, names []string) error {
 	var failures []error
 	for _, r := range rows {
 		if err := b.runRow(ctx, r); err != nil {
+			fmt.Fprintf(os.Stderr, "# %s failed: %v\n", r.name, err)
 			failures = append(failures, fmt.Errorf("%s: %w", r.name, err))
 			b.stopClusters()
 		}

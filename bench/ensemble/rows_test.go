@@ -26,7 +26,8 @@ var machine = new(slow.Machine)
 
 const snapshotRow = "snapshot"
 
-// measureRows measures the rows of -rows. Apache's servers get one warm-up for all, without delays.
+// measureRows measures the rows of -rows. Apache's servers get one warm-up for all, without delays, and
+// another for each further load whose row has no delay.
 func (c *comparison) measureRows(names []string) {
 	delayed := c.prepareMachine(names)
 	ensembles := map[string]zookeeper.Ensemble{}
@@ -36,14 +37,18 @@ func (c *comparison) measureRows(names []string) {
 	c.warmUp(namedLoads["writes"], ensembles[launch.Apache])
 	filled := false
 	for _, name := range names {
-		conditions, rest, _ := slow.CutPrefix(name)
+		conditions, rest, hasDelay := slow.CutPrefix(name)
 		if rest == snapshotRow && !filled {
 			c.fillTrees(ensembles)
 			filled = true
 		}
 		restore := machine.Apply(conditions)
 		if l, ok := namedLoads[rest]; ok {
-			l.name = name
+			if hasDelay {
+				l.name = name
+			} else if rest != "writes" {
+				c.warmUp(l, ensembles[launch.Apache])
+			}
 			c.noteWriteLimit(l, conditions)
 			c.measureWarmLoad(l, ensembles)
 		} else {
