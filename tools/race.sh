@@ -25,9 +25,9 @@ others() {
   local slow='TestAnyOperationFailsOnce|TestCrashAfterEveryOperation|TestUnsyncedDamageEndsTheLog|TestFlippedBitCostsOneBatch|TestOneByteFlipped'
   local package on_virtual_clock=() rest=()
   for package in $(go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' \
-    ./raft ./embed ./recipes ./internal/{clock,peer,quorum,node,zookeeper,transport,kafka,disk}/... | select_part); do
+    ./raft ./embed ./recipes ./internal/{clock,peer,quorum,node,zookeeper,transport,kafka,disk,transfer,balancer,objectstore}/... | select_part); do
     case $package in
-    */zkmode/* | */recipes | */mirror | */mirror/* | */backup | */backup/*) on_virtual_clock+=("$package") ;;
+    */zkmode/* | */recipes | */transfer/*) on_virtual_clock+=("$package") ;;
     *) rest+=("$package") ;;
     esac
   done

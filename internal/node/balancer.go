@@ -11,10 +11,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/balancer"
 	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/balance"
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/kafka/balancer"
 	"github.com/kalda/kalda/internal/peer"
 	"github.com/kalda/kalda/internal/transport"
 )

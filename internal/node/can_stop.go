@@ -5,7 +5,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/canstop"
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/web/stopquery"
+	"github.com/kalda/kalda/internal/query/stopquery"
 )
 
 // canStop answers /health/can-stop. It asks the other nodes under this node's own identity.

@@ -9,19 +9,19 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/kalda/kalda/internal/access"
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/quota"
+	"github.com/kalda/kalda/internal/query/kafkaquery"
+	"github.com/kalda/kalda/internal/query/stopquery"
+	"github.com/kalda/kalda/internal/query/zkquery"
 	"github.com/kalda/kalda/internal/transport"
 	"github.com/kalda/kalda/internal/web"
-	"github.com/kalda/kalda/internal/web/access"
 	"github.com/kalda/kalda/internal/web/actions"
-	"github.com/kalda/kalda/internal/web/kafkaquery"
 	"github.com/kalda/kalda/internal/web/pages"
-	"github.com/kalda/kalda/internal/web/stopquery"
-	"github.com/kalda/kalda/internal/web/zkquery"
 )
 
 // startMonitoring prepares what the HTTP listener and the doctor's requests share.

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"net/netip"
 
+	"github.com/kalda/kalda/internal/access"
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/format/principal"
 	"github.com/kalda/kalda/internal/obs"
-	"github.com/kalda/kalda/internal/web/access"
 )
 
 // httpAccess is how the web console and the schema registry identify users.

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/config/setting"
+	"github.com/kalda/kalda/internal/query/schemaquery"
 	registryclient "github.com/kalda/kalda/internal/registry/client"
 	"github.com/kalda/kalda/internal/security/certs"
-	"github.com/kalda/kalda/internal/web/schemaquery"
 )
 
 // consoleSchemas returns the schema registry with which the console decodes records, or nil.

@@ -12,10 +12,10 @@ import (
 
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/query/healthquery"
+	"github.com/kalda/kalda/internal/query/kafkaquery"
+	"github.com/kalda/kalda/internal/query/zkquery"
 	"github.com/kalda/kalda/internal/transport"
-	"github.com/kalda/kalda/internal/web/healthquery"
-	"github.com/kalda/kalda/internal/web/kafkaquery"
-	"github.com/kalda/kalda/internal/web/zkquery"
 )
 
 const (

@@ -5,11 +5,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/access"
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/obs"
-	"github.com/kalda/kalda/internal/web/access"
-	"github.com/kalda/kalda/internal/web/healthquery"
+	"github.com/kalda/kalda/internal/query/healthquery"
 )
 
 // maxDiagnosticBytes bounds the metrics, and the stacks, in one answer.

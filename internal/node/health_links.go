@@ -5,7 +5,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/web/healthquery"
+	"github.com/kalda/kalda/internal/query/healthquery"
 )
 
 // answeringLeaders returns the brokers that answer this broker's fetches.

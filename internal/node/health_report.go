@@ -17,8 +17,8 @@ import (
 	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/query/healthquery"
 	"github.com/kalda/kalda/internal/security/certs"
-	"github.com/kalda/kalda/internal/web/healthquery"
 )
 
 // A node must be able to describe itself while its disk hangs. So nothing in this file waits for a replica's

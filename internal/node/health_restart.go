@@ -15,7 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/sidefile"
 	"github.com/kalda/kalda/internal/format/redact"
 	"github.com/kalda/kalda/internal/kafka/authn"
-	"github.com/kalda/kalda/internal/web/healthquery"
+	"github.com/kalda/kalda/internal/query/healthquery"
 )
 
 const restartCheckTimeout = 10 * time.Second

@@ -11,7 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/format/redact"
 	"github.com/kalda/kalda/internal/format/tiering"
-	"github.com/kalda/kalda/internal/kafka/objectstore"
+	"github.com/kalda/kalda/internal/objectstore"
 )
 
 // watchedStore tells the node's vitals how the calls to remote storage end.

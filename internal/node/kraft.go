@@ -10,11 +10,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kalda/kalda/internal/balancer"
 	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/startup"
 	"github.com/kalda/kalda/internal/disk/diskwatch"
-	"github.com/kalda/kalda/internal/kafka/balancer"
 	"github.com/kalda/kalda/internal/kafka/broker"
 	"github.com/kalda/kalda/internal/kafka/controller"
 	"github.com/kalda/kalda/internal/kafka/controllerapi"

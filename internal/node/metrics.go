@@ -10,9 +10,9 @@ import (
 	"github.com/kalda/kalda/internal/kafka/broker"
 	"github.com/kalda/kalda/internal/kafka/wire"
 	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/query/kafkaquery"
 	"github.com/kalda/kalda/internal/quorum"
 	"github.com/kalda/kalda/internal/web"
-	"github.com/kalda/kalda/internal/web/kafkaquery"
 )
 
 // metrics is what the parts of a node count.

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/kalda/kalda/internal/access"
 	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/obs"
-	"github.com/kalda/kalda/internal/web/access"
+	"github.com/kalda/kalda/internal/query/kafkaquery"
 	"github.com/kalda/kalda/internal/web/exporter"
-	"github.com/kalda/kalda/internal/web/kafkaquery"
 )
 
 // nobody is the scraper that may see no details.

@@ -23,18 +23,18 @@ import (
 	"github.com/kalda/kalda/internal/kafka/broker"
 	"github.com/kalda/kalda/internal/kafka/controller"
 	"github.com/kalda/kalda/internal/kafka/coordinator"
-	"github.com/kalda/kalda/internal/kafka/objectstore"
 	"github.com/kalda/kalda/internal/kafka/remotelog"
 	"github.com/kalda/kalda/internal/kafka/storage"
 	"github.com/kalda/kalda/internal/kafka/wire"
 	"github.com/kalda/kalda/internal/node/reachcheck"
+	"github.com/kalda/kalda/internal/objectstore"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/platform"
+	"github.com/kalda/kalda/internal/query/kafkaquery"
+	"github.com/kalda/kalda/internal/query/zkquery"
 	"github.com/kalda/kalda/internal/registry"
 	"github.com/kalda/kalda/internal/transport"
 	"github.com/kalda/kalda/internal/web"
-	"github.com/kalda/kalda/internal/web/kafkaquery"
-	"github.com/kalda/kalda/internal/web/zkquery"
 )
 
 // Node is a running Kafka node. Start creates it, and Stop ends it.

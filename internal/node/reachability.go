@@ -10,8 +10,8 @@ import (
 	"github.com/kalda/kalda/internal/core/reach"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/node/reachcheck"
+	"github.com/kalda/kalda/internal/query/healthquery"
 	"github.com/kalda/kalda/internal/quorum"
-	"github.com/kalda/kalda/internal/web/healthquery"
 )
 
 // checkReachability runs once the node serves. Package core/reach explains the check.

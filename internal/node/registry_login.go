@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kalda/kalda/internal/web/access"
+	"github.com/kalda/kalda/internal/access"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kalda/kalda/internal/web/access"
+	"github.com/kalda/kalda/internal/access"
 )
 
 func TestLoginCache(t *testing.T) {

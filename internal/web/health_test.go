@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/query/zkquery"
 	"github.com/kalda/kalda/internal/testing/clustertest"
 	"github.com/kalda/kalda/internal/transport"
-	"github.com/kalda/kalda/internal/web/zkquery"
 )
 
 func TestHealth_DamageOnAnotherBroker(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kalda/kalda/internal/access"
 	"github.com/kalda/kalda/internal/clock"
-	"github.com/kalda/kalda/internal/web/access"
 )
 
 const (

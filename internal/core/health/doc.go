@@ -4,7 +4,7 @@
 // Facts flow in three steps:
 //
 //  1. Each node feeds samples to a Tracker, and describes itself in a Report.
-//  2. Package web/healthquery gathers the reports and the metadata in a Cluster or an Ensemble.
+//  2. Package query/healthquery gathers the reports and the metadata in a Cluster or an Ensemble.
 //  3. Their method Findings applies the rules.
 //
 // Two principles shape the rules. A finding names a cause, and what follows from it becomes its symptom: a

@@ -19,8 +19,8 @@ import (
 	"github.com/kalda/kalda/internal/kafka/audit"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/coordinator"
-	"github.com/kalda/kalda/internal/kafka/objectstore"
 	"github.com/kalda/kalda/internal/kafka/partition"
+	"github.com/kalda/kalda/internal/objectstore"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/transport"
 )

@@ -8,8 +8,8 @@ import (
 	"github.com/kalda/kalda/internal/core/tier"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/tiering"
-	"github.com/kalda/kalda/internal/kafka/objectstore"
 	"github.com/kalda/kalda/internal/kafka/partition"
+	"github.com/kalda/kalda/internal/objectstore"
 )
 
 // The metadata does not say which store holds a segment. A broker whose mount is missing, or whose URL

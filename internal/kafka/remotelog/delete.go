@@ -8,7 +8,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/tier"
 	"github.com/kalda/kalda/internal/format/tiering"
-	"github.com/kalda/kalda/internal/kafka/objectstore"
+	"github.com/kalda/kalda/internal/objectstore"
 )
 
 const (

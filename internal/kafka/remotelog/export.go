@@ -11,7 +11,7 @@ import (
 
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/tiering"
-	"github.com/kalda/kalda/internal/kafka/objectstore"
+	"github.com/kalda/kalda/internal/objectstore"
 )
 
 // export opens the segment of an upload and completes the upload's description. The remote copy will replace

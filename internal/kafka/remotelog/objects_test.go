@@ -14,10 +14,10 @@ import (
 	"github.com/kalda/kalda/internal/core/quota"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/tiering"
-	"github.com/kalda/kalda/internal/kafka/objectstore"
-	"github.com/kalda/kalda/internal/kafka/objectstore/storetest"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/kafka/throttle"
+	"github.com/kalda/kalda/internal/objectstore"
+	"github.com/kalda/kalda/internal/objectstore/storetest"
 )
 
 const aivenKey = "p/t-oUJRRhb9QnKqUkaFFA_LeA/0/00000000000000000000-emyfVnoaSvuvKiJdbRBt8A"

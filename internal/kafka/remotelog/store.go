@@ -5,7 +5,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/disk/vfs"
-	"github.com/kalda/kalda/internal/kafka/objectstore"
+	"github.com/kalda/kalda/internal/objectstore"
 )
 
 // OpenStore returns the configured store. It does not contact a server, since a broker must be able to start

@@ -5,8 +5,8 @@ import (
 	"net"
 
 	"github.com/kalda/kalda/internal/core/canstop"
-	"github.com/kalda/kalda/internal/web/stopquery"
-	"github.com/kalda/kalda/internal/web/zkquery"
+	"github.com/kalda/kalda/internal/query/stopquery"
+	"github.com/kalda/kalda/internal/query/zkquery"
 )
 
 // canStop answers /health/can-stop. Without a plaintext client port, the server calls the others with the

@@ -15,9 +15,9 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/platform"
+	"github.com/kalda/kalda/internal/query/healthquery"
+	"github.com/kalda/kalda/internal/query/zkquery"
 	"github.com/kalda/kalda/internal/transport"
-	"github.com/kalda/kalda/internal/web/healthquery"
-	"github.com/kalda/kalda/internal/web/zkquery"
 	"github.com/kalda/kalda/internal/zookeeper/admin"
 	"github.com/kalda/kalda/internal/zookeeper/security"
 )

@@ -6,10 +6,10 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/kalda/kalda/internal/access"
 	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/security/sasl"
-	"github.com/kalda/kalda/internal/web/access"
 )
 
 // gate returns the console's login rules, which admit every client that could authenticate on a client port.

@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kalda/kalda/internal/query/stopquery"
 	"github.com/kalda/kalda/internal/transport/memnet"
-	"github.com/kalda/kalda/internal/web/stopquery"
 )
 
 func TestAnEditedFileIsCheckedForTheNextStart(t *testing.T) {

@@ -16,9 +16,9 @@ import (
 
 	"github.com/kalda/kalda/internal/format/appstate"
 	"github.com/kalda/kalda/internal/format/schemalog"
-	"github.com/kalda/kalda/internal/kafka/mirror/apps"
-	"github.com/kalda/kalda/internal/kafka/mirror/source"
 	"github.com/kalda/kalda/internal/testing/clustertest"
+	"github.com/kalda/kalda/internal/transfer/apps"
+	"github.com/kalda/kalda/internal/transfer/source"
 )
 
 // ShareProperties let a single broker serve share groups.

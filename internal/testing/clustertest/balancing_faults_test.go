@@ -17,9 +17,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/kalda/kalda/internal/balancer"
 	"github.com/kalda/kalda/internal/core/balance"
 	"github.com/kalda/kalda/internal/disk/vfs"
-	"github.com/kalda/kalda/internal/kafka/balancer"
 )
 
 func slowDrainOf(id int32) balance.Config {

@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/balancer"
 	"github.com/kalda/kalda/internal/core/balance"
 	"github.com/kalda/kalda/internal/disk/vfs"
-	"github.com/kalda/kalda/internal/kafka/balancer"
 )
 
 // The destination's disk fills up during the copy. Its directory stays online, and another broker has room.

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"github.com/kalda/kalda/internal/balancer"
 	"github.com/kalda/kalda/internal/core/balance"
-	"github.com/kalda/kalda/internal/kafka/balancer"
 	balancetool "github.com/kalda/kalda/internal/tool/balance"
 	"github.com/kalda/kalda/internal/tool/cli"
 )

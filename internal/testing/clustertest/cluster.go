@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
-	"github.com/kalda/kalda/internal/kafka/objectstore/storetest"
 	"github.com/kalda/kalda/internal/kafka/storage"
+	"github.com/kalda/kalda/internal/objectstore/storetest"
 	"github.com/kalda/kalda/internal/transport/memnet"
 )
 

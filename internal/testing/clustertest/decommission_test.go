@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/balancer"
 	"github.com/kalda/kalda/internal/core/balance"
-	"github.com/kalda/kalda/internal/kafka/balancer"
 )
 
 // Broker 3 runs all the time. One request to it fails, in the round that is to cordon it.

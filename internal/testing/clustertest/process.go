@@ -12,8 +12,8 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/vfs"
-	"github.com/kalda/kalda/internal/kafka/objectstore"
 	"github.com/kalda/kalda/internal/node"
+	"github.com/kalda/kalda/internal/objectstore"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/security/jaas"
 	"github.com/kalda/kalda/internal/testing/errorcodes"

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/format/tiering"
-	"github.com/kalda/kalda/internal/kafka/objectstore/storetest"
 	"github.com/kalda/kalda/internal/kafka/partition"
+	"github.com/kalda/kalda/internal/objectstore/storetest"
 )
 
 // The store is down after the kill, so no listing can correct a log start that has fallen.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
-	"github.com/kalda/kalda/internal/kafka/objectstore/storetest"
+	"github.com/kalda/kalda/internal/objectstore/storetest"
 )
 
 func TestTiered_OutageEndsAlthoughAllDisksAreFull(t *testing.T) {

@@ -13,9 +13,9 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/tiering"
-	"github.com/kalda/kalda/internal/kafka/objectstore/storetest"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/kafka/storage"
+	"github.com/kalda/kalda/internal/objectstore/storetest"
 )
 
 // runWithStore is runTiered for a test that creates the topic t itself.

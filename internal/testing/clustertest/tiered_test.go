@@ -18,8 +18,8 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/tiering"
-	"github.com/kalda/kalda/internal/kafka/objectstore/storetest"
 	"github.com/kalda/kalda/internal/kafka/partition"
+	"github.com/kalda/kalda/internal/objectstore/storetest"
 )
 
 // tieredCluster has the controller 1, the brokers 2 to 4, and the tiered topic t. Its records move to the store

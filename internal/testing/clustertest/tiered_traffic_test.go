@@ -15,8 +15,8 @@ import (
 
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/tiering"
-	"github.com/kalda/kalda/internal/kafka/objectstore/storetest"
 	"github.com/kalda/kalda/internal/kafka/partition"
+	"github.com/kalda/kalda/internal/objectstore/storetest"
 )
 
 // These tests count the bytes and requests at the store, and its round trips on the virtual clock.

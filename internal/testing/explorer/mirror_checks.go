@@ -10,7 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/clock"
 	causes "github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/kafka/mirror"
+	"github.com/kalda/kalda/internal/transfer/mirror"
 )
 
 // The checks of a running mirror. They read both clusters as consumers do, and ask the tool only which

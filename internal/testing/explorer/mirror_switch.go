@@ -9,8 +9,8 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/mirrortag"
-	"github.com/kalda/kalda/internal/kafka/mirror"
 	"github.com/kalda/kalda/internal/testing/clustertest"
+	"github.com/kalda/kalda/internal/transfer/mirror"
 )
 
 // The steps that end a mirror.

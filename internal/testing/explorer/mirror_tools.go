@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kalda/kalda/internal/clock"
-	"github.com/kalda/kalda/internal/kafka/mirror"
+	"github.com/kalda/kalda/internal/transfer/mirror"
 	"github.com/kalda/kalda/internal/transport/memnet"
 )
 

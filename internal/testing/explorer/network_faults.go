@@ -5,7 +5,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/vfs"
-	"github.com/kalda/kalda/internal/kafka/objectstore/storetest"
+	"github.com/kalda/kalda/internal/objectstore/storetest"
 	"github.com/kalda/kalda/internal/testing/clustertest"
 )
 

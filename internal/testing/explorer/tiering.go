@@ -11,7 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/tiering"
-	"github.com/kalda/kalda/internal/kafka/objectstore/storetest"
+	"github.com/kalda/kalda/internal/objectstore/storetest"
 )
 
 // tieringProperties are those of a cluster with tiered=1.

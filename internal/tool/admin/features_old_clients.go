@@ -13,9 +13,9 @@ import (
 
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/query/healthquery"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/kclient"
-	"github.com/kalda/kalda/internal/web/healthquery"
 )
 
 // oldClientsTimeout bounds how long a silent broker delays an upgrade.

@@ -10,12 +10,12 @@ import (
 	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/format/textfile"
 	"github.com/kalda/kalda/internal/peer"
+	"github.com/kalda/kalda/internal/query/kafkaquery"
 	"github.com/kalda/kalda/internal/security/jaas"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/kclient"
 	"github.com/kalda/kalda/internal/tool/opt"
 	"github.com/kalda/kalda/internal/tool/startscript"
-	"github.com/kalda/kalda/internal/web/kafkaquery"
 )
 
 // loginProbeTimeout bounds the test of one login at one address.

@@ -1,2 +1,2 @@
-// Package backup implements `kalda backup` and `kalda restore` on top of package kafka/backup.
+// Package backup implements `kalda backup` and `kalda restore` on top of package transfer/backup.
 package backup

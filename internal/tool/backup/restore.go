@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/format/backupfile"
-	"github.com/kalda/kalda/internal/kafka/backup"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/opt"
+	"github.com/kalda/kalda/internal/transfer/backup"
 )
 
 const aboutRestore = `Restores topics from a backup into a running cluster, with the same offsets,

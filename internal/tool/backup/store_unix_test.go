@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/config"
-	"github.com/kalda/kalda/internal/kafka/objectstore"
+	"github.com/kalda/kalda/internal/objectstore"
 	"github.com/kalda/kalda/internal/tool/cli"
 )
 

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/kalda/kalda/internal/balancer"
 	"github.com/kalda/kalda/internal/core/balance"
-	"github.com/kalda/kalda/internal/kafka/balancer"
 	"github.com/kalda/kalda/internal/tool/cli"
 )
 

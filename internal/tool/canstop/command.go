@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/canstop"
+	"github.com/kalda/kalda/internal/query/stopquery"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/kclient"
 	"github.com/kalda/kalda/internal/tool/opt"
 	"github.com/kalda/kalda/internal/tool/startscript"
 	"github.com/kalda/kalda/internal/transport"
-	"github.com/kalda/kalda/internal/web/stopquery"
 	"github.com/kalda/kalda/internal/zkclient"
 )
 

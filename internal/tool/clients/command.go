@@ -16,10 +16,10 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/obs/traffic"
+	"github.com/kalda/kalda/internal/query/kafkaquery"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/kclient"
 	"github.com/kalda/kalda/internal/tool/opt"
-	"github.com/kalda/kalda/internal/web/kafkaquery"
 )
 
 const about = `Shows who is connected, and the busiest topics and partitions. Rates cover the

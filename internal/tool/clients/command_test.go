@@ -11,8 +11,8 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/montag"
 	"github.com/kalda/kalda/internal/obs/traffic"
+	"github.com/kalda/kalda/internal/query/kafkaquery"
 	"github.com/kalda/kalda/internal/tool/cli"
-	"github.com/kalda/kalda/internal/web/kafkaquery"
 )
 
 type fakeBroker struct {

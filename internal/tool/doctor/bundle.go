@@ -19,10 +19,10 @@ import (
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/format/redact"
+	"github.com/kalda/kalda/internal/query/healthquery"
+	"github.com/kalda/kalda/internal/query/zkquery"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/transport"
-	"github.com/kalda/kalda/internal/web/healthquery"
-	"github.com/kalda/kalda/internal/web/zkquery"
 )
 
 // A bundle is meant to be sent to strangers. So it copies no file, no log and no environment variable:

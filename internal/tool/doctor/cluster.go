@@ -16,7 +16,7 @@ import (
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/redact"
-	"github.com/kalda/kalda/internal/web/healthquery"
+	"github.com/kalda/kalda/internal/query/healthquery"
 )
 
 // clusterCheckTimeout bounds the checks that read from ZooKeeper, and the larger requests to brokers.

@@ -16,8 +16,8 @@ import (
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/node"
 	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/query/healthquery"
 	"github.com/kalda/kalda/internal/transport/porttest"
-	"github.com/kalda/kalda/internal/web/healthquery"
 )
 
 // newClusterExamination returns an examination of a healthy node, to which a test passes the cluster's

@@ -9,7 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
-	"github.com/kalda/kalda/internal/web/healthquery"
+	"github.com/kalda/kalda/internal/query/healthquery"
 )
 
 // checkOwnUser reports a node that would log in to the others as a user without a node's rights. It assumes

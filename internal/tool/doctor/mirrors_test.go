@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kalda/kalda/internal/kafka/mirror"
 	"github.com/kalda/kalda/internal/testing/clustertest"
+	"github.com/kalda/kalda/internal/transfer/mirror"
 )
 
 func startMirror(t *testing.T, cfg mirror.Config) (stop func()) {

@@ -12,10 +12,10 @@ import (
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/core/subjects"
 	"github.com/kalda/kalda/internal/format/schemalog"
+	"github.com/kalda/kalda/internal/query/healthquery"
 	"github.com/kalda/kalda/internal/registry/parse"
 	"github.com/kalda/kalda/internal/registry/schema"
 	"github.com/kalda/kalda/internal/registry/store"
-	"github.com/kalda/kalda/internal/web/healthquery"
 )
 
 const (

@@ -18,10 +18,10 @@ import (
 	"github.com/kalda/kalda/internal/disk/zklog"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/platform"
+	"github.com/kalda/kalda/internal/query/healthquery"
+	"github.com/kalda/kalda/internal/query/zkquery"
 	"github.com/kalda/kalda/internal/tool/startscript"
 	"github.com/kalda/kalda/internal/transport"
-	"github.com/kalda/kalda/internal/web/healthquery"
-	"github.com/kalda/kalda/internal/web/zkquery"
 	"github.com/kalda/kalda/internal/zkclient"
 	"github.com/kalda/kalda/internal/zookeeper/security"
 )

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kalda/kalda/internal/balancer"
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/balance"
-	"github.com/kalda/kalda/internal/kafka/balancer"
 	balancetool "github.com/kalda/kalda/internal/tool/balance"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/kclient"

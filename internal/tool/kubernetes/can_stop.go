@@ -11,9 +11,9 @@ import (
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/core/canstop"
 	"github.com/kalda/kalda/internal/format/textfile"
+	"github.com/kalda/kalda/internal/query/stopquery"
 	"github.com/kalda/kalda/internal/tool/kclient"
 	"github.com/kalda/kalda/internal/transport"
-	"github.com/kalda/kalda/internal/web/stopquery"
 	"github.com/kalda/kalda/internal/zkclient"
 )
 

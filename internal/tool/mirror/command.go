@@ -1,5 +1,5 @@
 // Package mirror is `kalda mirror`, with its sub-commands status, promote and failover. It parses and prints;
-// internal/kafka/mirror does the work.
+// internal/transfer/mirror does the work.
 package mirror
 
 import (
@@ -20,10 +20,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kalda/kalda/internal/format/printable"
-	"github.com/kalda/kalda/internal/kafka/mirror"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/kclient"
 	"github.com/kalda/kalda/internal/tool/opt"
+	"github.com/kalda/kalda/internal/transfer/mirror"
 )
 
 const about = `Copies topics and their groups' positions from another Kafka cluster, with the same offsets.

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	core "github.com/kalda/kalda/internal/core/mirror"
-	"github.com/kalda/kalda/internal/kafka/mirror"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/transfer/mirror"
 )
 
 func expectTexts(t *testing.T, got string, wanted ...string) {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/kalda/kalda/internal/format/mirrorlog"
 	"github.com/kalda/kalda/internal/format/printable"
-	"github.com/kalda/kalda/internal/kafka/mirror"
 	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/transfer/mirror"
 )
 
 func printJSON(w io.Writer, r mirror.Report) error {

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/format/mirrorlog"
-	"github.com/kalda/kalda/internal/kafka/mirror"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/transfer/mirror"
 )
 
 // rateWindow is the number of reports over which the rate is averaged.

@@ -3,7 +3,7 @@ package serve
 import (
 	"fmt"
 
-	"github.com/kalda/kalda/internal/web/zkquery"
+	"github.com/kalda/kalda/internal/query/zkquery"
 )
 
 // defaultZooKeeperConsole is the address of the web console of a ZooKeeper server that is started without any

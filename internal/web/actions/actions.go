@@ -11,9 +11,9 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/kalda/kalda/internal/access"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/web/access"
-	"github.com/kalda/kalda/internal/web/kafkaquery"
+	"github.com/kalda/kalda/internal/query/kafkaquery"
 )
 
 // Timeout bounds one action.

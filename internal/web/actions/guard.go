@@ -10,8 +10,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/kalda/kalda/internal/access"
 	"github.com/kalda/kalda/internal/obs"
-	"github.com/kalda/kalda/internal/web/access"
 )
 
 // Guard stands before all actions of one console. It is safe for concurrent use.

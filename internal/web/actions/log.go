@@ -4,9 +4,9 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/kalda/kalda/internal/access"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/web/access"
-	"github.com/kalda/kalda/internal/web/kafkaquery"
+	"github.com/kalda/kalda/internal/query/kafkaquery"
 )
 
 // Attempt is a submitted form and what came of it.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kalda/kalda/internal/web/access"
+	"github.com/kalda/kalda/internal/access"
 )
 
 // NonceField is the field of a form that holds a random text, which is new each time that the form is shown.

@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/kalda/kalda/internal/access"
 	"github.com/kalda/kalda/internal/obs"
-	"github.com/kalda/kalda/internal/web/access"
-	"github.com/kalda/kalda/internal/web/kafkaquery"
+	"github.com/kalda/kalda/internal/query/kafkaquery"
 )
 
 // lagTimeout keeps a scrape well within Prometheus' default timeout of 10 s.

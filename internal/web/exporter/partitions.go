@@ -8,9 +8,9 @@ package exporter
 import (
 	"strconv"
 
+	"github.com/kalda/kalda/internal/access"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/obs"
-	"github.com/kalda/kalda/internal/web/access"
 )
 
 // Totals are a broker's counts over all topics, deleted ones included.

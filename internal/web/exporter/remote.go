@@ -1,10 +1,10 @@
 package exporter
 
 import (
+	"github.com/kalda/kalda/internal/access"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/kafka/remotelog"
 	"github.com/kalda/kalda/internal/obs"
-	"github.com/kalda/kalda/internal/web/access"
 )
 
 const topicMetrics = "kafka_server_brokertopicmetrics_"

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/query/kafkaquery"
 	"github.com/kalda/kalda/internal/web/jsonmatch"
-	"github.com/kalda/kalda/internal/web/kafkaquery"
 )
 
 // maxFieldConditions bounds how often a search reads each record.

@@ -13,8 +13,8 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/query/kafkaquery"
 	"github.com/kalda/kalda/internal/web/actions"
-	"github.com/kalda/kalda/internal/web/kafkaquery"
 )
 
 // maxSuggestions bounds the subjects that the form proposes. Any other can be typed.

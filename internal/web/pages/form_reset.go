@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/query/kafkaquery"
 	"github.com/kalda/kalda/internal/web/actions"
-	"github.com/kalda/kalda/internal/web/kafkaquery"
 )
 
 type resetPreview struct {

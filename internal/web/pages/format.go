@@ -15,7 +15,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/jute"
-	"github.com/kalda/kalda/internal/web/schemaquery"
+	"github.com/kalda/kalda/internal/query/schemaquery"
 )
 
 // unknown is shown in place of a negative number.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/acl"
-	"github.com/kalda/kalda/internal/web/kafkaquery"
+	"github.com/kalda/kalda/internal/query/kafkaquery"
 )
 
 type groupList struct {

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kalda/kalda/internal/access"
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/web/access"
 )
 
 // level is how bad something is. Its name is a class of the style sheet.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/kalda/kalda/internal/format/layout"
-	"github.com/kalda/kalda/internal/web/kafkaquery"
+	"github.com/kalda/kalda/internal/query/kafkaquery"
 )
 
 // maxDecoded is the size of the largest record that is decoded. A record's JSON is several times as large.

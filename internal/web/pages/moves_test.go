@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/web/kafkaquery"
+	"github.com/kalda/kalda/internal/query/kafkaquery"
 )
 
 func TestProgressOfAMove(t *testing.T) {

@@ -11,9 +11,9 @@ import (
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/web/healthquery"
-	"github.com/kalda/kalda/internal/web/kafkaquery"
-	"github.com/kalda/kalda/internal/web/zkquery"
+	"github.com/kalda/kalda/internal/query/healthquery"
+	"github.com/kalda/kalda/internal/query/kafkaquery"
+	"github.com/kalda/kalda/internal/query/zkquery"
 )
 
 const overviewGroups = 5

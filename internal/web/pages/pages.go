@@ -22,15 +22,15 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kalda/kalda/internal/access"
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/web/access"
+	"github.com/kalda/kalda/internal/query/healthquery"
+	"github.com/kalda/kalda/internal/query/kafkaquery"
+	"github.com/kalda/kalda/internal/query/schemaquery"
+	"github.com/kalda/kalda/internal/query/zkquery"
 	"github.com/kalda/kalda/internal/web/actions"
-	"github.com/kalda/kalda/internal/web/healthquery"
-	"github.com/kalda/kalda/internal/web/kafkaquery"
-	"github.com/kalda/kalda/internal/web/schemaquery"
-	"github.com/kalda/kalda/internal/web/zkquery"
 )
 
 //go:embed templates static

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/web/kafkaquery"
-	"github.com/kalda/kalda/internal/web/schemaquery"
+	"github.com/kalda/kalda/internal/query/kafkaquery"
+	"github.com/kalda/kalda/internal/query/schemaquery"
 )
 
 // recordView is one record at a time, as it is shown and searched. It decodes a key or a value only when

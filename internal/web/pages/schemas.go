@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/kalda/kalda/internal/query/schemaquery"
 	"github.com/kalda/kalda/internal/registry/client"
-	"github.com/kalda/kalda/internal/web/schemaquery"
 )
 
 const (

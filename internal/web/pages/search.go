@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/kalda/kalda/internal/web/kafkaquery"
+	"github.com/kalda/kalda/internal/query/kafkaquery"
 )
 
 const progressInterval = 250 * time.Millisecond

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kalda/kalda/internal/access"
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/web/access"
-	"github.com/kalda/kalda/internal/web/kafkaquery"
+	"github.com/kalda/kalda/internal/query/kafkaquery"
 )
 
 // The limits of one search, one poll of a live tail, or one download.

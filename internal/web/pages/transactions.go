@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/kalda/kalda/internal/web/kafkaquery"
+	"github.com/kalda/kalda/internal/query/kafkaquery"
 )
 
 // maxTopicsInRow bounds the topics that are named for one transaction.

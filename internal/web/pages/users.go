@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/kalda/kalda/internal/web/kafkaquery"
+	"github.com/kalda/kalda/internal/query/kafkaquery"
 )
 
 // maxACLsInRow bounds the ACLs that are spelled out for one user. A link leads to the rest.

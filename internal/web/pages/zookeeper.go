@@ -11,7 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/format/jute"
-	"github.com/kalda/kalda/internal/web/zkquery"
+	"github.com/kalda/kalda/internal/query/zkquery"
 )
 
 // zooKeeper returns the ensemble. On a Kafka node the user needs a permission on the cluster.
