@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/quorum"
 )
 
@@ -148,8 +149,9 @@ func (n *Node) attempt(ctx context.Context, req request) response {
 
 // backOff pauses between attempts, from 1 ms to 64 ms. It fails if ctx has ended or the node is stopping.
 func (n *Node) backOff(ctx context.Context, attempt int) error {
+	backoff := clock.Backoff{First: time.Millisecond, Max: 64 * time.Millisecond}
 	select {
-	case <-time.After(time.Millisecond << min(attempt, 6)):
+	case <-time.After(backoff.Pause(attempt + 1)):
 	case <-ctx.Done():
 	case <-n.ctx.Done():
 	}

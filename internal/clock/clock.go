@@ -1,4 +1,4 @@
-// Package clock has the cancellable sleep and the wake-up that background loops share.
+// Package clock has the cancellable sleep, the backoff and the wake-up that background loops share.
 package clock
 
 import "time"

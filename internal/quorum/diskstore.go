@@ -339,7 +339,7 @@ func (s *diskStore) Truncate(to kraft.Offset) error {
 //
 // A failed sync is never repeated, because the state of the disk is unknown after it.
 func (s *diskStore) retryWhileFull(fn func() error) error {
-	pause := 50 * time.Millisecond
+	backoff := clock.Backoff{First: 50 * time.Millisecond, Max: time.Second}
 	for n := 0; ; n++ {
 		err := s.reserve.Use(fn)
 		if err == nil && n > 0 {
@@ -351,10 +351,9 @@ func (s *diskStore) retryWhileFull(fn func() error) error {
 		if n == 0 {
 			s.logger.Error("cannot write the metadata log; metadata changes wait until disk space or file descriptors are available", "error", err)
 		}
-		if !clock.Sleep(s.quit, pause) {
+		if !clock.Sleep(s.quit, backoff.Pause(n+1)) {
 			return err
 		}
-		pause = min(2*pause, time.Second)
 	}
 }
 

@@ -381,7 +381,7 @@ func (f *fetcher) resetSession() {
 	f.changed = f.changed[:0]
 }
 
-// backOff pauses a partition after an error, twice as long each time.
+// backOff pauses a partition after an error, twice as long each time, for at most 20 doublings.
 func (f *fetcher) backOff(fo *follower, err error) {
 	fo.refused.Store(errors.Is(err, kerr.NotLeaderOrFollower))
 	failures := fo.failures.Add(1)
@@ -389,7 +389,8 @@ func (f *fetcher) backOff(fo *follower, err error) {
 		f.log.Warn("replicating a partition keeps failing; retrying", "partition", fo.p.String(),
 			"offset", fo.p.LEO(), "error", err)
 	}
-	f.pause(fo, min(minBackoff<<min(failures-1, 20), max(f.cfg.MaxBackoff, minBackoff)))
+	backoff := clock.Backoff{First: minBackoff, Max: min(max(f.cfg.MaxBackoff, minBackoff), minBackoff<<20)}
+	f.pause(fo, backoff.Pause(int(failures)))
 }
 
 func (f *fetcher) pause(fo *follower, d time.Duration) {

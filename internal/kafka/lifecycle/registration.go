@@ -25,7 +25,8 @@ type Identity struct {
 
 func (b *Broker) register(ctx context.Context) error {
 	deadline, deferred := time.Now().Add(b.cfg.RegistrationTimeout), false
-	for backoff := retryBackoff; ; backoff = min(2*backoff, maxRetryBackoff) {
+	backoff := clock.Backoff{First: retryBackoff, Max: maxRetryBackoff}
+	for failures := 1; ; failures++ {
 		err := b.registerOnce(ctx)
 		if err == nil {
 			return nil
@@ -38,13 +39,13 @@ func (b *Broker) register(ctx context.Context) error {
 			if !deferred {
 				b.cfg.Log.Info("the controller defers this broker's registration until the other in-sync replicas of its partitions have started, or their sessions have expired")
 			}
-			deferred, backoff, deadline = true, retryBackoff, time.Now().Add(b.cfg.RegistrationTimeout)
+			deferred, failures, deadline = true, 1, time.Now().Add(b.cfg.RegistrationTimeout)
 		case time.Now().After(deadline):
 			return fmt.Errorf("not registered within initial.broker.registration.timeout.ms: %w", err)
 		default:
 			b.warnOnce("registration failed; retrying", err)
 		}
-		if !clock.Sleep(ctx.Done(), backoff) {
+		if !clock.Sleep(ctx.Done(), backoff.Pause(failures)) {
 			return ctx.Err()
 		}
 	}

@@ -40,9 +40,9 @@ const (
 	Refused
 )
 
+var dialBackoff = clock.Backoff{First: time.Millisecond, Max: 10 * time.Second}
+
 const (
-	minBackoff = time.Millisecond
-	maxBackoff = 10 * time.Second
 	// stableAfter is how long a connection must have lasted for its successor to be dialed without a pause.
 	stableAfter = 100 * time.Millisecond
 	dialTimeout = 5 * time.Second
@@ -107,7 +107,7 @@ func (w *Watcher) watch(ctx context.Context, b *meta.Broker) {
 		}
 	}
 	i := max(0, slices.IndexFunc(b.Endpoints, func(e meta.Endpoint) bool { return e.Name == w.cfg.Listener }))
-	for backoff := time.Duration(0); ctx.Err() == nil; backoff = min(max(2*backoff, minBackoff), maxBackoff) {
+	for failures := 0; ctx.Err() == nil; failures++ {
 		switch conn, err := w.dial(ctx, b.Endpoints[i]); {
 		case err == nil:
 			report(Connected)
@@ -115,7 +115,7 @@ func (w *Watcher) watch(ctx context.Context, b *meta.Broker) {
 				w.wg.Go(func() { w.ownAddressFails(ctx) })
 			}
 			if awaitClose(ctx, conn) >= stableAfter {
-				backoff = 0
+				failures = 0
 			}
 			report(Disconnected)
 		case last == 0:
@@ -123,7 +123,7 @@ func (w *Watcher) watch(ctx context.Context, b *meta.Broker) {
 		case last != Refused && peer.IsConnRefused(err) && !(w.reachedSelf.Load() && w.ownAddressFails(ctx)):
 			report(Refused)
 		}
-		clock.Sleep(ctx.Done(), backoff)
+		clock.Sleep(ctx.Done(), dialBackoff.Pause(failures))
 	}
 }
 

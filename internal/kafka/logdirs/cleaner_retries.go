@@ -3,8 +3,10 @@ package logdirs
 import (
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
@@ -30,15 +32,19 @@ type retryState struct {
 	noSpaceLogged bool
 }
 
+// retryPause returns the wait after consecutive failures of a round or a move.
+func retryPause(first time.Duration, failures int) time.Duration {
+	return clock.Backoff{First: first, Max: math.MaxInt64}.Pause(min(failures, 1+maxRetryDoublings))
+}
+
 // scheduleRetry records a round that failed after it had run for the duration took. The round's log is still
 // the dirtiest, so two rules keep that log from taking all of the cleaner's time. First, the log waits before
 // its retry, longer after each failure. Second, for a period as long as the failed round took, logs without a
 // failure are preferred to all logs with one.
 func (c *cleaner) scheduleRetry(j *cleaningJob, err error, took, backoff time.Duration) {
 	now, next := time.Now(), j.retry
-	// The max keeps the wait at backoff or more, even if the shift overflows.
-	next.notBefore = now.Add(max(backoff, backoff<<min(next.failures, maxRetryDoublings)))
 	next.failures++
+	next.notBefore = now.Add(retryPause(backoff, next.failures))
 	switch {
 	case errors.Is(err, errNoSpace) && !next.noSpaceLogged:
 		next.noSpaceLogged = true

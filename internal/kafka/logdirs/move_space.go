@@ -49,7 +49,6 @@ func (m *move) waitForSpace(cause error) time.Duration {
 	if m.caughtUp.Swap(false) { // The controller was told that the replica is in the destination.
 		s.ScheduleAssignmentReport()
 	}
-	pause := moveRetryDelay << min(m.shortages, maxRetryDoublings)
 	m.shortages++
-	return pause
+	return retryPause(moveRetryDelay, m.shortages)
 }

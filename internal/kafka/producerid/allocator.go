@@ -35,10 +35,10 @@ type Allocator struct {
 	spareStart int64
 	spareEnd   int64
 
-	requesting   bool                     // a request for a block is in flight, or is about to be retried
-	waiters      []func(int64, kerr.Code) // the callbacks of the Allocate calls that wait for a block
-	waitTimer    *time.Timer              // after maxWait, fails all waiters
-	retryBackoff time.Duration
+	requesting bool                     // a request for a block is in flight, or is about to be retried
+	waiters    []func(int64, kerr.Code) // the callbacks of the Allocate calls that wait for a block
+	waitTimer  *time.Timer              // after maxWait, fails all waiters
+	failures   int                      // of consecutive requests
 }
 
 const (
@@ -122,7 +122,7 @@ func (a *Allocator) newRequest() *kmsg.AllocateProducerIDsRequest {
 func (a *Allocator) addBlock(start, n int64) {
 	a.Blocks.Inc()
 	a.mu.Lock()
-	a.requesting, a.retryBackoff = false, 0
+	a.requesting, a.failures = false, 0
 	if a.next == a.end {
 		a.next, a.end = start, start+n
 	} else {
@@ -160,11 +160,12 @@ func (a *Allocator) retryLater(resp *kmsg.AllocateProducerIDsResponse) {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.retryBackoff == 0 {
+	a.failures++
+	if a.failures == 1 {
 		a.Log.Warn("cannot get a block of producer ids from the controller; retrying", "error", code)
 	}
-	a.retryBackoff = min(max(2*a.retryBackoff, 20*time.Millisecond), time.Second)
-	time.AfterFunc(a.retryBackoff, a.requestBlock)
+	backoff := clock.Backoff{First: 20 * time.Millisecond, Max: time.Second}
+	time.AfterFunc(backoff.Pause(a.failures), a.requestBlock)
 }
 
 const (

@@ -55,7 +55,7 @@ func writeDeadLetters(source *Partition, letters []share.DeadLetter) error {
 
 // retry repeats attempt for as long as it fails with a retriable code.
 func (w *deadLetterWriter) retry(attempt func() error) error {
-	for n, pause := 1, firstRetryPause; ; n, pause = n+1, min(2*pause, maxRetryPause) {
+	for n := 1; ; n++ {
 		var code kerr.Code
 		err := attempt()
 		if !errors.As(err, &code) || !code.Retriable() {
@@ -65,7 +65,7 @@ func (w *deadLetterWriter) retry(attempt func() error) error {
 			w.cache.cfg.Log.Warn("cannot write dead letters, because the dead-letter topic or remote storage is unavailable; retrying",
 				"group", w.source.key.Group, "partition", w.source.log.String(), "error", err)
 		}
-		if !clock.Sleep(w.cache.stop, pause) || !w.source.leads() {
+		if !clock.Sleep(w.cache.stop, retryBackoff.Pause(n)) || !w.source.leads() {
 			return errAbandoned
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/format/kerr"
@@ -14,11 +15,8 @@ import (
 // StateTopic holds the share coordinators' state. The leader of each partition is a coordinator.
 const StateTopic = meta.ShareStateTopic
 
-// The pauses between attempts while a coordinator or leader is created, loads or moves.
-const (
-	firstRetryPause = 20 * time.Millisecond
-	maxRetryPause   = time.Second
-)
+// retryBackoff paces the attempts while a coordinator or leader is created, loads or moves.
+var retryBackoff = clock.Backoff{First: 20 * time.Millisecond, Max: time.Second}
 
 // PersisterConfig connects a Persister to its broker. The functions call done once, on any goroutine.
 type PersisterConfig struct {
@@ -151,15 +149,15 @@ func (p *Persister) deferRead(r stateRequest) bool {
 }
 
 func (p *Persister) start(r stateRequest) {
-	p.attempt(r, time.Now().Add(p.cfg.RetryTimeout), firstRetryPause)
+	p.attempt(r, time.Now().Add(p.cfg.RetryTimeout), 1)
 }
 
-func (p *Persister) attempt(r stateRequest, deadline time.Time, pause time.Duration) {
+func (p *Persister) attempt(r stateRequest, deadline time.Time, number int) {
 	if p.closed.Load() || time.Now().After(deadline) {
 		r.done(r.in.Reject(kerr.CoordinatorNotAvailable))
 		return
 	}
-	retry := func() { time.AfterFunc(pause, func() { p.attempt(r, deadline, min(2*pause, maxRetryPause)) }) }
+	retry := func() { time.AfterFunc(retryBackoff.Pause(number), func() { p.attempt(r, deadline, number+1) }) }
 	t := p.cfg.Image().Topic(StateTopic)
 	if t == nil || len(t.Partitions) == 0 {
 		p.cfg.CreateTopic(retry)

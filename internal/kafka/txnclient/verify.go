@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/txn"
 	"github.com/kalda/kalda/internal/format/kerr"
@@ -22,14 +23,15 @@ const firstVerifyPause = time.Millisecond
 // add them. in names at least one partition. done is called once, on any goroutine, with the codes that a
 // Produce response should carry.
 func (c *Client) Verify(in *txn.AddPartitions, done func(Codes)) {
-	c.verify(in, time.Now().Add(c.cfg.RetryTimeout), firstVerifyPause, done)
+	c.verify(in, time.Now().Add(c.cfg.RetryTimeout), 1, done)
 }
 
-func (c *Client) verify(in *txn.AddPartitions, deadline time.Time, pause time.Duration, done func(Codes)) {
+func (c *Client) verify(in *txn.AddPartitions, deadline time.Time, attempt int, done func(Codes)) {
 	onResult := func(codes Codes) {
 		first := codes(in.Topics[0].Topic, in.Topics[0].Partitions[0])
 		if first == kerr.ConcurrentTransactions && !in.VerifyOnly && time.Now().Before(deadline) {
-			time.AfterFunc(pause, func() { c.verify(in, deadline, min(2*pause, c.cfg.RetryBackoff), done) })
+			backoff := clock.Backoff{First: firstVerifyPause, Max: c.cfg.RetryBackoff}
+			time.AfterFunc(backoff.Pause(attempt), func() { c.verify(in, deadline, attempt+1, done) })
 			return
 		}
 		done(func(topic string, n int32) kerr.Code { return produceCode(codes(topic, n)) })

@@ -16,10 +16,10 @@ import (
 	"github.com/kalda/kalda/internal/core/reach"
 )
 
+// roundBackoff gives the pause between two rounds.
+var roundBackoff = clock.Backoff{First: 20 * time.Millisecond, Max: time.Second}
+
 const (
-	// The pause between two rounds doubles from minPause to maxPause.
-	minPause = 20 * time.Millisecond
-	maxPause = time.Second
 	// logInterval is how often a wait is logged.
 	logInterval = 5 * time.Second
 	// avoidLeadingLimit bounds AvoidsLeading, during which partitions have one copy less.
@@ -73,7 +73,7 @@ func (c *Check) IsUnreached() bool {
 func (c *Check) Run(ctx context.Context) {
 	survey, began := reach.NewSurvey(c.Timeout), time.Now()
 	var loggedAt time.Time
-	for pause := minPause; ; pause = min(2*pause, maxPause) {
+	for round := 1; ; round++ {
 		ids := ask(ctx, c.Peers(), survey)
 		if ctx.Err() != nil {
 			return
@@ -90,7 +90,7 @@ func (c *Check) Run(ctx context.Context) {
 			loggedAt = time.Now()
 			c.Log.Info("not ready; after a change of address, names may be cached for a while", "reason", wait.Error())
 		}
-		clock.Sleep(ctx.Done(), pause)
+		clock.Sleep(ctx.Done(), roundBackoff.Pause(round))
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"net/url"
 	"path/filepath"
@@ -96,7 +97,8 @@ func (e Endpoint) fetch(ctx context.Context, form url.Values, authorization stri
 			return nil, err
 		}
 	}
-	deadline, backoff := time.Now().Add(e.RetryFor), max(e.Backoff, time.Millisecond)
+	deadline := time.Now().Add(e.RetryFor)
+	backoff := clock.Backoff{First: max(e.Backoff, time.Millisecond), Max: math.MaxInt64}
 	for attempt := 0; ; attempt++ {
 		body, status, err := e.request(ctx, form, authorization)
 		if err == nil {
@@ -104,12 +106,12 @@ func (e Endpoint) fetch(ctx context.Context, form url.Values, authorization stri
 		}
 		transient := status == 0 || status == http.StatusTooManyRequests || status >= 500
 		mayRetry := transient && ctx.Err() == nil
+		pause := backoff.Pause(attempt + 1 - max(e.Retries, 0)) // The backoff begins after the fixed retries.
 		switch {
 		case mayRetry && attempt < e.Retries:
 			clock.Sleep(ctx.Done(), e.RetryPause)
-		case mayRetry && time.Until(deadline) >= backoff:
-			clock.Sleep(ctx.Done(), backoff)
-			backoff *= 2
+		case mayRetry && time.Until(deadline) >= pause:
+			clock.Sleep(ctx.Done(), pause)
 		default:
 			return nil, fmt.Errorf("%s%s: %w", e, e.describeProxy(), err)
 		}

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/kafka/storage"
 	"github.com/kalda/kalda/internal/objectstore/storetest"
@@ -205,7 +206,8 @@ func (c *Cluster) Isolate(nodes ...*Node) {
 func (c *Cluster) Eventually(check func(context.Context) error) {
 	c.t.Helper()
 	deadline := time.Now().Add(Patience)
-	for pause := 5 * time.Millisecond; ; pause = min(2*pause, 250*time.Millisecond) {
+	backoff := clock.Backoff{First: 5 * time.Millisecond, Max: 250 * time.Millisecond}
+	for attempt := 1; ; attempt++ {
 		ctx, cancel := context.WithTimeout(c.t.Context(), Patience/8)
 		err := check(ctx)
 		cancel()
@@ -215,7 +217,7 @@ func (c *Cluster) Eventually(check func(context.Context) error) {
 		if time.Now().After(deadline) {
 			c.t.Fatalf("after %v: %v", Patience, err)
 		}
-		time.Sleep(pause)
+		time.Sleep(backoff.Pause(attempt))
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/peer"
@@ -198,7 +199,8 @@ func ask[R kmsg.Response](
 	c *client, topic string, req kmsg.Request, code func(R) int16,
 ) (r reply[R], err error) {
 	deadline := time.Now().Add(c.timeout)
-	for pause := 2 * time.Millisecond; ; pause = min(2*pause, 500*time.Millisecond) {
+	backoff := clock.Backoff{First: 2 * time.Millisecond, Max: 500 * time.Millisecond}
+	for attempt := 1; ; attempt++ {
 		err = kerr.LeaderNotAvailable
 		if n := c.route(topic); n != nil {
 			if r, err = call(c, n, req, code); !retriable(err) {
@@ -206,7 +208,7 @@ func ask[R kmsg.Response](
 			}
 		}
 		delete(c.leaders, topic)
-		time.Sleep(pause)
+		time.Sleep(backoff.Pause(attempt))
 		if c.ctx.Err() != nil || time.Now().After(deadline) {
 			return r, err
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"math"
 	"path"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/testing/clustertest"
@@ -130,12 +132,13 @@ func (r *run) checkOutcomesFromEachOffset() {
 // awaitReplicas repeats readReplicas, because replicas may need time to agree, and to repair damage.
 func (c *client) awaitReplicas(topic string, committed bool) ([]replicaLog, *Violation) {
 	deadline := time.Now().Add(2 * recoveryLimit)
-	for pause := 100 * time.Millisecond; ; pause *= 2 {
+	backoff := clock.Backoff{First: 100 * time.Millisecond, Max: math.MaxInt64}
+	for attempt := 1; ; attempt++ {
 		logs, v := c.readReplicas(topic, committed)
 		if v == nil || c.ctx.Err() != nil || time.Now().After(deadline) {
 			return logs, v
 		}
-		time.Sleep(pause)
+		time.Sleep(backoff.Pause(attempt))
 	}
 }
 

@@ -122,11 +122,12 @@ func (m *mirrorRun) compare(Step) {
 func (m *mirrorRun) awaitCopies() {
 	pending := m.topics
 	deadline := time.Now().Add(2 * recoveryLimit)
-	for pause := 200 * time.Millisecond; m.source.ctx.Err() == nil; pause = min(2*pause, 20*time.Second) {
+	backoff := clock.Backoff{First: 200 * time.Millisecond, Max: 20 * time.Second}
+	for round := 1; m.source.ctx.Err() == nil; round++ {
 		if !m.tools["copier1"].running() && !m.tools["copier2"].running() {
 			m.startCopier(step("mirror"))
 		}
-		m.source.wait(pause)
+		m.source.wait(backoff.Pause(round))
 		status := m.execute("status", mirror.Status)
 		if status == nil {
 			return

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/testing/clustertest"
 )
 
@@ -143,8 +144,9 @@ func (r *run) repeatUntilDone(try attempt, brokers []*clustertest.Node) error {
 		defer c.disconnect()
 		c.bootstrap, c.timeout, c.findsController = brokers, requestTimeout, r.zooKeeperMode()
 		err := try(c)
-		for pause := 10 * time.Millisecond; err != nil; pause = min(2*pause, time.Second) {
-			time.Sleep(pause)
+		backoff := clock.Backoff{First: 10 * time.Millisecond, Max: time.Second}
+		for failures := 1; err != nil; failures++ {
+			time.Sleep(backoff.Pause(failures))
 			if r.ctx.Err() != nil || time.Now().After(deadline) {
 				break
 			}

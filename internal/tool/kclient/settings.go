@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/format/redact"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/opt"
@@ -169,10 +170,11 @@ func (s *settings) duration(name string) time.Duration {
 	return maxDuration
 }
 
-// backoff is the pause before a retry. It doubles with each attempt.
+// backoff is the pause before a retry. It doubles with each attempt, at most ten times.
 func (s *settings) backoff(attempt int) time.Duration {
-	pause := s.duration("retry.backoff.ms") << clamp(attempt-1, 0, 10)
-	return max(min(pause, s.duration("retry.backoff.max.ms")), time.Millisecond)
+	limit := s.duration("retry.backoff.max.ms")
+	backoff := clock.Backoff{First: min(s.duration("retry.backoff.ms"), limit), Max: limit}
+	return max(backoff.Pause(clamp(attempt, 1, 11)), time.Millisecond)
 }
 
 func clamp[T cmp.Ordered](v, low, high T) T { return min(max(v, low), high) }

@@ -27,9 +27,6 @@ const (
 	brokerTimeoutMs = 10_000
 	callTimeout     = 25 * time.Second
 
-	minPause = 10 * time.Millisecond
-	maxPause = 500 * time.Millisecond
-
 	// maxEntries bounds the topics or partitions in one request.
 	maxEntries = 500
 )
@@ -63,12 +60,10 @@ func call[R kmsg.Response](ctx context.Context, to kmsg.Requestor, req kmsg.Requ
 // error.
 func retry(ctx context.Context, step func() error) error {
 	deadline := time.Now().Add(patience)
-	for pause := minPause; ; pause = min(2*pause, maxPause) {
-		err := step()
-		if err == nil || Permanent(err) || time.Now().After(deadline) || !clock.Sleep(ctx.Done(), pause) {
-			return err
-		}
-	}
+	backoff := clock.Backoff{First: 10 * time.Millisecond, Max: 500 * time.Millisecond}
+	return backoff.Retry(ctx.Done(), step, func(err error, _ int) bool {
+		return !Permanent(err) && !time.Now().After(deadline)
+	})
 }
 
 // chunkBy splits items into runs of at most maxEntries, whose weights add up to at most limit. A heavier item

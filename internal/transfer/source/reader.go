@@ -112,7 +112,7 @@ type partition struct {
 	fetcher  *fetcher  // nil while it waits for the router
 	routings int       // how often it has left a fetcher; a response from before that is void
 	servedAt time.Time // when it last got batches, or needed none
-	backoff  time.Duration
+	failures int       // in a row; the first is retried at once
 	retryAt  time.Time
 }
 
@@ -224,8 +224,8 @@ func (r *Reader) fail(p *partition, err error, d *delivery) {
 		return
 	}
 	p.noteError(err)
-	p.retryAt = time.Now().Add(p.backoff)
-	p.backoff = min(max(2*p.backoff, minBackoff), maxBackoff)
+	p.retryAt = time.Now().Add(clock.Backoff{First: minBackoff, Max: maxBackoff}.Pause(p.failures))
+	p.failures++
 	clock.Wake(r.wakeRouter)
 }
 
@@ -237,5 +237,5 @@ func (p *partition) noteError(err error) {
 }
 
 func (p *partition) clearError() {
-	p.status.Err, p.status.ErrSince, p.backoff = nil, time.Time{}, 0
+	p.status.Err, p.status.ErrSince, p.failures = nil, time.Time{}, 0
 }

@@ -72,12 +72,10 @@ func (r *rotation) Request(ctx context.Context, req kmsg.Request) (kmsg.Response
 // retryBriefly repeats attempt until it succeeds, is denied, or retryPeriod has passed.
 func retryBriefly(ctx context.Context, attempt func() error) error {
 	deadline := time.Now().Add(retryPeriod)
-	for backoff := minBackoff; ; backoff *= 2 {
-		err := attempt()
-		if err == nil || isDenied(err) || time.Until(deadline) < backoff || !clock.Sleep(ctx.Done(), backoff) {
-			return err
-		}
-	}
+	backoff := clock.Backoff{First: minBackoff, Max: retryPeriod}
+	return backoff.Retry(ctx.Done(), attempt, func(err error, failures int) bool {
+		return !isDenied(err) && time.Until(deadline) >= backoff.Pause(failures)
+	})
 }
 
 func isDenied(err error) bool {

@@ -159,8 +159,9 @@ func AwaitCommits(ctx context.Context, client *kgo.Client) {
 	req := kmsg.NewPtrListTransactionsRequest()
 	req.StateFilters = []string{stateCommitting}
 	awaited := slices.Collect(maps.Keys(listCommitting(ctx, client, req)))
-	for pause := time.Millisecond; len(awaited) > 0; pause = min(2*pause, minBackoff) {
-		if !clock.Sleep(ctx.Done(), pause) {
+	backoff := clock.Backoff{First: time.Millisecond, Max: minBackoff}
+	for round := 1; len(awaited) > 0; round++ {
+		if !clock.Sleep(ctx.Done(), backoff.Pause(round)) {
 			return
 		}
 		answers := Committing(ctx, client, awaited)

@@ -11,15 +11,12 @@ import (
 	"github.com/kalda/kalda/internal/config/zoocfg"
 )
 
-const (
-	// An address that cannot be bound is tried again at intervals that double from the first to the second.
-	minBindRetry = 10 * time.Millisecond
-	maxBindRetry = time.Second
+// bindBackoff paces the attempts at an address that cannot be bound.
+var bindBackoff = clock.Backoff{First: 10 * time.Millisecond, Max: time.Second}
 
-	// maxListenWait is the longest BindTimeout that Listen waits for. With a longer one the server starts
-	// meanwhile, because a pod's name may resolve only after it has answered a readiness probe.
-	maxListenWait = 3 * time.Second
-)
+// maxListenWait is the longest BindTimeout that Listen waits for. With a longer one the server starts
+// meanwhile, because a pod's name may resolve only after it has answered a readiness probe.
+const maxListenWait = 3 * time.Second
 
 // Listen starts to keep the quorum and election ports bound to the addresses of this server's line. It fails
 // if the election port gets none of them within BindTimeout. If that is too long to wait for, the Handler is
@@ -64,7 +61,7 @@ type binder struct {
 
 // run calls started once Listen may return.
 func (b *binder) run(started func()) error {
-	limit, delay := b.cfg.BindTimeout, minBindRetry
+	limit, failures := b.cfg.BindTimeout, 0
 	for {
 		var retry <-chan time.Time
 		err := b.bind()
@@ -73,13 +70,14 @@ func (b *binder) run(started func()) error {
 		}
 		switch {
 		case err == nil:
-			delay = minBindRetry
+			failures = 0
 		case !b.everBound && limit > 0 && time.Since(b.began) >= limit:
 			return fmt.Errorf("binding the ports of server.%d, which myid says is this server: %w; "+
 				"if myid is right and the host name becomes resolvable only after the start, raise electionPortBindRetry; "+
 				"if the address is not this machine's own, set quorumListenOnAllIPs=true", b.cfg.ID, err)
 		default:
-			retry, delay = time.After(delay), min(2*delay, maxBindRetry)
+			failures++
+			retry = time.After(bindBackoff.Pause(failures))
 		}
 		select {
 		case <-b.ctx.Done():

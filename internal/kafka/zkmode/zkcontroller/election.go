@@ -144,16 +144,12 @@ func (c *Controller) lead(ctx context.Context, zk *fencedSession) {
 	}
 }
 
-const (
-	minBackoff = 10 * time.Millisecond
-	maxBackoff = time.Second
-	// backoffMemory is the time without a failure after which the next one counts as the first.
-	backoffMemory = time.Minute
-)
+// backoffMemory is the time without a failure after which the next one counts as the first.
+const backoffMemory = time.Minute
 
 // backoff paces retries and keeps a lasting failure from filling the log.
 type backoff struct {
-	delay    time.Duration
+	failures int
 	lastErr  string
 	failedAt time.Time
 }
@@ -169,6 +165,6 @@ func (b *backoff) isNew(err error) bool {
 }
 
 func (b *backoff) wait(ctx context.Context) {
-	b.delay = min(max(2*b.delay, minBackoff), maxBackoff)
-	clock.Sleep(ctx.Done(), b.delay)
+	b.failures++
+	clock.Sleep(ctx.Done(), clock.Backoff{First: 10 * time.Millisecond, Max: time.Second}.Pause(b.failures))
 }
