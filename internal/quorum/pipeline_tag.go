@@ -7,25 +7,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/kraft"
+	"github.com/kalda/kalda/internal/format/montag"
 )
-
-// pipelineTag is a tagged field of the quorum's Fetch, which Apache Kafka and earlier releases ignore. In a
-// request it holds the pipeline's id (int64) and width (int16). In a response it holds the offset of the read
-// and the microseconds for which the request was parked (both int64). A shorter value counts as absent, and
-// further bytes are ignored.
-const pipelineTag = 0x4b09
 
 func setPipelineRequest(tags *kmsg.Tags, p *kraft.PipelineRequest) {
 	if p != nil {
 		value := kbin.AppendInt64(make([]byte, 0, 10), int64(p.ID))
-		tags.Set(pipelineTag, kbin.AppendInt16(value, int16(p.Width)))
+		tags.Set(montag.QuorumPipeline, kbin.AppendInt16(value, int16(p.Width)))
 	}
 }
 
 func setPipelineResponse(tags *kmsg.Tags, p *kraft.PipelineResponse) {
 	if p != nil {
 		value := kbin.AppendInt64(make([]byte, 0, 16), int64(p.From))
-		tags.Set(pipelineTag, kbin.AppendInt64(value, p.Parked.Microseconds()))
+		tags.Set(montag.QuorumPipeline, kbin.AppendInt64(value, p.Parked.Microseconds()))
 	}
 }
 
@@ -48,10 +43,6 @@ func decodePipelineResponse(tags *kmsg.Tags) *kraft.PipelineResponse {
 }
 
 func pipelineTagReader(tags *kmsg.Tags) (r kbin.Reader) {
-	tags.Each(func(tag uint32, value []byte) {
-		if tag == pipelineTag {
-			r.Src = value
-		}
-	})
+	r.Src, _ = montag.Lookup(tags, montag.QuorumPipeline)
 	return r
 }

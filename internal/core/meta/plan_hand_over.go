@@ -7,16 +7,6 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// These are Kalda's tagged fields of AlterPartition for a leader that no follower reaches. Other controllers
-// ignore them.
-const (
-	// UnreachableTag marks a request without topics, by which a broker reports that its peers cannot reach it.
-	// In the response it lists the brokers that send heartbeats and have made no such report.
-	UnreachableTag = 0x4b50
-	// SuccessorsTag holds ISRChange.Successors, in a partition of the request.
-	SuccessorsTag = 0x4b51
-)
-
 // EncodeIDs returns the value of a tagged field that lists brokers.
 func EncodeIDs(ids []NodeID) (value []byte) {
 	for _, id := range ids {

@@ -11,10 +11,6 @@ import (
 // hold later epochs of the lost history, and one epoch with two leaders defeats truncation (KIP-101).
 const rollbackEpochMargin = 1000
 
-// RaiseEpochsTag is a tagged field of Kalda's in an AlterPartition request. With it, each LeaderEpoch is one
-// that the sender's log has reached, and the request asks for RaiseLeaderEpoch instead of a new ISR.
-const RaiseEpochsTag = 0x4b01
-
 // EpochAfterRollback returns the leader epoch for a partition whose log has reached logEpoch in a history
 // that the metadata has lost. ok is false if the epoch would be too close to its limit.
 func EpochAfterRollback(logEpoch int32) (epoch int32, ok bool) {

@@ -6,19 +6,6 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// The tagged fields of pipelined fetches (ADR 20). Apache's brokers ignore them.
-const (
-	// PipelineTag is in a follower's request, with one byte: 1 if further requests may follow before the
-	// response, else 0. A leader that supports this answers with the same tag, which then holds the
-	// microseconds for which the request has waited for records (int64).
-	PipelineTag = 0x4b06
-	// ContinueTag is in a partition of a pipelined request, and is empty. The fetch offset then only
-	// acknowledges records, and the leader continues after those that it has sent.
-	ContinueTag = 0x4b07
-	// SpanTag is in a partition of a pipelined response, and holds a Span.
-	SpanTag = 0x4b08
-)
-
 // Span says where the leader has read an answer, and where it will read the next. The records do not show
 // that, because compaction leaves gaps between their offsets.
 type Span struct{ From, Next batch.Offset }
@@ -26,13 +13,13 @@ type Span struct{ From, Next batch.Offset }
 // SpanBytes is the size of an encoded Span.
 const SpanBytes = 16
 
-// AppendTo appends the value of SpanTag.
+// AppendTo appends the value of montag.Span.
 func (s Span) AppendTo(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(s.From))
 	return binary.BigEndian.AppendUint64(b, uint64(s.Next))
 }
 
-// DecodeSpan reads the value of SpanTag.
+// DecodeSpan reads the value of montag.Span.
 func DecodeSpan(b []byte) (Span, bool) {
 	if len(b) < SpanBytes {
 		return Span{}, false
@@ -62,7 +49,7 @@ func (s *FetchStream) Start(request int64, logEnd batch.Offset) {
 	*s = FetchStream{intact: true, startedIn: request, reportedIn: request, reported: logEnd, next: logEnd}
 }
 
-// Acknowledge notes that a request reports all accepted answers as stored, with ContinueTag.
+// Acknowledge notes that a request reports all accepted answers as stored, with montag.Continue.
 func (s *FetchStream) Acknowledge(request int64) { s.reportedIn, s.reported = request, s.next }
 
 // Break notes that an accepted answer was not appended.

@@ -9,10 +9,6 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// NoSpaceTag is the tagged field (KIP-482) that carries FollowerFetch.NoSpace in a partition of a Fetch
-// request. It is empty. Apache's brokers ignore it.
-const NoSpaceTag = 0x4b03
-
 // NoBrokerEpoch is the broker epoch of a follower whose Fetch version (below 15) does not carry one.
 const NoBrokerEpoch int64 = -1
 
@@ -45,7 +41,7 @@ type FollowerFetch struct {
 	LogEnd         batch.Offset // the fetch offset
 	InFlight       batch.Offset // how many offsets after LogEnd the leader has already sent
 	NoSpace        bool         // Its disk had no space for the previous answer.
-	ExpiredLocally batch.Offset // a number of offsets; see ExpiredLocallyTag
+	ExpiredLocally batch.Offset // a number of offsets; see montag.ExpiredLocally
 }
 
 // leaderStart returns the log start that the follower has saved from a leader.

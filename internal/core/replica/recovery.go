@@ -24,10 +24,6 @@ func (p Position) mayExtend(other Position) bool {
 	return p.LogEnd > other.LogEnd
 }
 
-// ExpiredLocallyTag is a tagged field (KIP-482) in a partition of a follower's Fetch. Its int64 counts the
-// offsets before the follower's log start that only its own retention has deleted. It is omitted if zero.
-const ExpiredLocallyTag = 0x4b04
-
 // minRecoveryWait keeps a short replica.lag.time.max.ms from giving up on brokers that are still starting.
 const minRecoveryWait = 10 * time.Second
 
@@ -50,7 +46,7 @@ const minRecoveryWait = 10 * time.Second
 //     return if no source has a later record, or if an operator's election ends the dispute. If that replica
 //     has no records and no epoch, its log start can hide newer records.
 //   - A source that has compacted the missing range and ends in an earlier epoch looks like a dispute.
-//   - A source's own retention spreads if it cannot report ExpiredLocallyTag, as Apache's brokers cannot.
+//   - A source's own retention spreads if it cannot report montag.ExpiredLocally, as Apache's brokers cannot.
 //   - A reassignment can remove the only complete replica before the controller knows of the recovery.
 type Recovery struct {
 	doubt Doubt
@@ -62,7 +58,7 @@ type Recovery struct {
 	began        time.Time
 	absences     []Absence
 	positions    map[meta.NodeID]Position
-	expired      map[meta.NodeID]batch.Offset // each replica's count from ExpiredLocallyTag; nil if all are 0
+	expired      map[meta.NodeID]batch.Offset // each replica's montag.ExpiredLocally; nil if all are 0
 	failingSince map[meta.NodeID]time.Time
 }
 
@@ -92,7 +88,7 @@ func (r *Recovery) Force() { r.forced = true }
 // OnFetch records the position of another replica.
 func (r *Recovery) OnFetch(id meta.NodeID, at Position) { r.positions[id] = at }
 
-// OnExpiredLocally records the ExpiredLocallyTag of the fetch that OnFetch was last told of.
+// OnExpiredLocally records the montag.ExpiredLocally of the fetch that OnFetch was last told of.
 func (r *Recovery) OnExpiredLocally(id meta.NodeID, n batch.Offset) {
 	if n <= 0 {
 		delete(r.expired, id)

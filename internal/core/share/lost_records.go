@@ -9,10 +9,6 @@ import "math"
 // An administrator can reset a group to any offset, whatever epoch is stored. So a state counts as
 // WithinLeaderEpoch only once the leader of that epoch has read it, and had all of its offsets.
 
-// LeaderLogTag is Kalda's own tagged field in a partition of a ReadShareGroupState request. It holds
-// LeaderLog.Values.
-const LeaderLogTag = 0x4b40
-
 // LeaderLog describes the log of the partition that a group consumes.
 type LeaderLog struct {
 	End    int64

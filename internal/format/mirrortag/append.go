@@ -22,23 +22,14 @@ const (
 	MaxAppendSpan = 1 << 36
 )
 
-const (
-	tagSetting   = 0x4b30 // in a topic of a Produce, OffsetCommit or CreatePartitions request
-	tagCondition = 0x4b31 // in a partition of the request
-	tagStatus    = 0x4b32 // in a partition of the response
-	tagAccess    = 0x4b33 // at the top level of the response
-)
-
 // SetExpected makes a topic of a request fail unless it has this setting.
-func SetExpected(tags montag.Tags, s Setting) { tags.Set(tagSetting, []byte(s.String())) }
+func SetExpected(tags montag.Tags, s Setting) { tags.Set(montag.MirrorSetting, []byte(s.String())) }
 
 // Expected returns what SetExpected stored, or else the setting of an ordinary topic.
 func Expected(tags montag.Tags) (s Setting) {
-	tags.Each(func(tag uint32, value []byte) {
-		if tag == tagSetting {
-			s = Parse(string(value))
-		}
-	})
+	if value, ok := montag.Lookup(tags, montag.MirrorSetting); ok {
+		s = Parse(string(value))
+	}
 	return s
 }
 
@@ -55,12 +46,12 @@ type Condition struct {
 
 // Set stores the condition.
 func (c Condition) Set(tags montag.Tags) {
-	montag.Set(tags, tagCondition, []int64{c.End, c.LeaderEpoch, c.LogStart})
+	montag.Set(tags, montag.AppendCondition, []int64{c.End, c.LeaderEpoch, c.LogStart})
 }
 
 // GetCondition reads what Condition.Set stored. It refuses further fields, which would be conditions too.
 func GetCondition(tags montag.Tags) (c Condition, ok bool) {
-	if values, _ := montag.Get(tags, tagCondition); len(values) == 3 {
+	if values, _ := montag.Get(tags, montag.AppendCondition); len(values) == 3 {
 		return Condition{End: values[0], LeaderEpoch: values[1], LogStart: values[2]}, true
 	}
 	return c, false
@@ -81,12 +72,12 @@ func (s Status) Set(tags montag.Tags) {
 		other = 1
 	}
 	values := []int64{int64(s.State), other, s.LogStart, s.End, s.HighWatermark, int64(s.OpenTransactions)}
-	montag.Set(tags, tagStatus, values)
+	montag.Set(tags, montag.AppendStatus, values)
 }
 
 // GetStatus reads what Status.Set stored.
 func GetStatus(tags montag.Tags) (s Status, ok bool) {
-	values, _ := montag.Get(tags, tagStatus)
+	values, _ := montag.Get(tags, montag.AppendStatus)
 	if len(values) < 6 {
 		return s, false
 	}
@@ -97,11 +88,13 @@ func GetStatus(tags montag.Tags) (s Status, ok bool) {
 }
 
 // SetAccess answers a request without topics: code says whether its sender may write to mirrors.
-func SetAccess(tags montag.Tags, code kerr.Code) { montag.Set(tags, tagAccess, []int64{int64(code)}) }
+func SetAccess(tags montag.Tags, code kerr.Code) {
+	montag.Set(tags, montag.MirrorAccess, []int64{int64(code)})
+}
 
 // GetAccess reads what SetAccess stored. ok is false if the broker does not know the conditional append.
 func GetAccess(tags montag.Tags) (code kerr.Code, ok bool) {
-	if values, _ := montag.Get(tags, tagAccess); len(values) > 0 {
+	if values, _ := montag.Get(tags, montag.MirrorAccess); len(values) > 0 {
 		return kerr.Code(values[0]), true
 	}
 	return code, false

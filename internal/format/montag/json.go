@@ -12,11 +12,7 @@ func SetJSON(tags Tags, tag uint32, value any) {
 }
 
 // GetJSON decodes the field under a tag. A malformed one counts as absent.
-func GetJSON(tags Tags, tag uint32, value any) (ok bool) {
-	tags.Each(func(t uint32, field []byte) {
-		if t == tag {
-			ok = json.Unmarshal(field, value) == nil
-		}
-	})
-	return ok
+func GetJSON(tags Tags, tag uint32, value any) bool {
+	field, found := Lookup(tags, tag)
+	return found && json.Unmarshal(field, value) == nil
 }

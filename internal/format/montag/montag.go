@@ -1,38 +1,8 @@
-// Package montag defines the tagged fields (KIP-482) that Kalda adds to Kafka's protocol to monitor a broker.
-// A broker sends one only if the request carried it, and Apache's brokers ignore them.
-//
-// Each field but Health and Traffic is a list of zigzag varints.
+// Package montag lists the tagged fields (KIP-482) that Kalda adds to Kafka's protocol and records, and reads
+// and writes their values. Apache's nodes ignore them.
 package montag
 
 import "encoding/binary"
-
-// The tags are far above Apache's, which count from 0.
-const (
-	// RecordTimes belongs to a partition of ListOffsets. The request lists offsets. For each, the response has
-	// the timestamp of the first data record at or after it, or UnknownTime, or NoRecord.
-	RecordTimes = 0x4b00
-	// Throughput belongs to the top level of DescribeLogDirs and is empty in the request. The response has the
-	// broker's recent samples, oldest first: the increases of records in, bytes in and bytes out.
-	Throughput = 0x4b01
-	// CompactionProgress belongs to a partition of ListOffsets and is empty in the request. The response has a
-	// Progress, unless the broker's cleaner is turned off.
-	CompactionProgress = 0x4b02
-	// RemoteTier belongs to DescribeLogDirs, and is empty at the top level of the request. In the response, the
-	// partitions of tiered topics have a Tiers.
-	RemoteTier = 0x4b05
-	// PurgedEnd belongs to a partition of ListOffsets and is empty in the request. The response has an offset
-	// from which the leader has let no tombstone or transaction marker expire.
-	PurgedEnd = 0x4b0e
-	// Health belongs to the top level of DescribeLogDirs on a broker, and of DescribeQuorum on a controller,
-	// which then answers nothing else. It holds a healthquery.Question or Answer as JSON.
-	Health = 0x4b10
-	// Traffic belongs to the top level of DescribeLogDirs. It holds a traffic.Question or Report as JSON.
-	Traffic = 0x4b18
-	// CommitHistory belongs to OffsetFetch, and is empty at the top level of the request. In the response, each
-	// committed partition has the milliseconds since its last commit, those since its offset last changed, and
-	// the number of commits that the coordinator has seen.
-	CommitHistory = 0x4b14
-)
 
 // The answers in RecordTimes that are not timestamps.
 const (
@@ -46,10 +16,32 @@ const MaxValues = 1 << 16
 // Tags is a message's set of unknown tagged fields.
 type Tags interface {
 	Each(func(tag uint32, value []byte))
+	Len() int
 	Set(tag uint32, value []byte)
 }
 
-// Set stores a list under a tag.
+// Lookup returns the bytes under a tag. It allocates nothing for a message without tags.
+func Lookup(tags Tags, tag uint32) ([]byte, bool) {
+	if tags.Len() == 0 {
+		return nil, false
+	}
+	var field []byte
+	var found bool
+	tags.Each(func(t uint32, value []byte) {
+		if t == tag {
+			field, found = value, true
+		}
+	})
+	return field, found
+}
+
+// Has reports whether a tag is present, even if its field is empty.
+func Has(tags Tags, tag uint32) bool {
+	_, found := Lookup(tags, tag)
+	return found
+}
+
+// Set stores a list under a tag, as zigzag varints.
 func Set(tags Tags, tag uint32, values []int64) {
 	var field []byte
 	for _, v := range values {
@@ -60,12 +52,10 @@ func Set(tags Tags, tag uint32, values []int64) {
 
 // Get returns the list under a tag. A field that is malformed or too long counts as absent.
 func Get(tags Tags, tag uint32) (values []int64, ok bool) {
-	tags.Each(func(t uint32, field []byte) {
-		if t == tag {
-			values, ok = decode(field)
-		}
-	})
-	return values, ok
+	if field, found := Lookup(tags, tag); found {
+		return decode(field)
+	}
+	return nil, false
 }
 
 func decode(field []byte) (values []int64, ok bool) {

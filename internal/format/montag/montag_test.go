@@ -15,6 +15,23 @@ func TestMalformedIsAbsent(t *testing.T) {
 	}
 }
 
+func TestAnEmptyFieldIsPresent(t *testing.T) {
+	var tags kmsg.Tags
+	tags.Set(NoSpace, nil)
+	tags.Set(Pipeline, []byte{1})
+	if field, _ := Lookup(&tags, Pipeline); !Has(&tags, NoSpace) || Has(&tags, Span) || string(field) != "\x01" {
+		t.Errorf("wrong answers for %v", tags)
+	}
+}
+
+// A follower looks for a tag in every partition of every response.
+func TestLookupWithoutTagsAllocatesNothing(t *testing.T) {
+	var tags kmsg.Tags
+	if n := testing.AllocsPerRun(10, func() { Lookup(&tags, Span) }); n != 0 {
+		t.Errorf("%v allocations", n)
+	}
+}
+
 func FuzzRoundTrip(f *testing.F) {
 	f.Add([]byte{})
 	f.Add([]byte{1, 3, 0x80, 1})

@@ -1,6 +1,10 @@
 package record
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/kalda/kalda/internal/format/montag"
+)
 
 // ShareKind is the type of a record of __share_group_state. It is stored as the version of the record's key.
 type ShareKind int16
@@ -78,10 +82,6 @@ type ShareState struct {
 	Tags              []Tag
 }
 
-// tagWithinLeaderEpoch is Kalda's own, and Apache's brokers skip it. Releases up to 0.4.0 copy it into later
-// snapshots, for which it need not hold. So it names the snapshot epoch, and counts only if that matches.
-const tagWithinLeaderEpoch = 0x4b40
-
 // ShareBatch is the delivery state of a range of consecutive offsets.
 type ShareBatch struct {
 	First, Last   int64
@@ -122,7 +122,7 @@ func (v *ShareState) code(c *coordinatorCoder, kind ShareKind) {
 	})
 	c.tags(&v.Tags,
 		knownTag{0, v.DeliveryComplete != -1, func() { c.int32(&v.DeliveryComplete) }},
-		knownTag{tagWithinLeaderEpoch, v.WithinLeaderEpoch, func() {
+		knownTag{montag.WithinLeaderEpoch, v.WithinLeaderEpoch, func() {
 			snapshotEpoch := v.SnapshotEpoch
 			c.int32(&snapshotEpoch)
 			v.WithinLeaderEpoch = snapshotEpoch == v.SnapshotEpoch

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/montag"
 	"github.com/kalda/kalda/internal/kafka/controllerapi"
 	"github.com/kalda/kalda/internal/kafka/wire"
 	"github.com/kalda/kalda/internal/security/onbehalf"
@@ -18,16 +19,15 @@ const maxDelegationBytes = 4 << 10
 // The sender gains no permission, because its own ACLs continue to apply. It needs CLUSTER_ACTION all the
 // same, since it can spend the user's quota and put the user's name into the log of denials.
 func (b *Broker) acceptDelegation(r *wire.Request, request, response *kmsg.Tags) {
-	request.Each(func(tag uint32, field []byte) {
-		if tag != onbehalf.Tag || len(field) > maxDelegationBytes {
-			return
-		}
-		user, valid := onbehalf.DecodeClient(field)
-		isNode := b.permissions(r).Allows(acl.ClusterAction, acl.Cluster, acl.ClusterName)
-		if valid && isNode && r.Conn.Delegate(user) {
-			response.Set(tag, field)
-		}
-	})
+	field, found := montag.Lookup(request, montag.OnBehalfOf)
+	if !found || len(field) > maxDelegationBytes {
+		return
+	}
+	user, valid := onbehalf.DecodeClient(field)
+	isNode := b.permissions(r).Allows(acl.ClusterAction, acl.Cluster, acl.ClusterName)
+	if valid && isNode && r.Conn.Delegate(user) {
+		response.Set(montag.OnBehalfOf, field)
+	}
 }
 
 // admitForwarding refuses a request for a user that the sender could not make for itself, and then returns

@@ -22,7 +22,7 @@ func (b *Broker) serveReadShareGroupState(r *wire.Request, req *kmsg.ReadShareGr
 			out.Default()
 			out.Partition = p.Partition
 			key := share.Key{Group: req.GroupID, TopicID: t.TopicID, Partition: p.Partition}
-			leaderLog, _ := montag.Get(&p.UnknownTags, share.LeaderLogTag)
+			leaderLog, _ := montag.Get(&p.UnknownTags, montag.LeaderLog)
 			parts = append(parts, shareStateRequest{
 				key: key, in: &share.Read{Key: key, LeaderEpoch: p.LeaderEpoch, Log: share.ParseLeaderLog(leaderLog)},
 				leaderEpoch: p.LeaderEpoch,

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/montag"
 )
 
 func (c *Controller) alterPartition(r *request, q *kmsg.AlterPartitionRequest) {
@@ -16,11 +17,11 @@ func (c *Controller) alterPartition(r *request, q *kmsg.AlterPartitionRequest) {
 		r.reply(Refuse(q, f.Code, f.Message))
 		return
 	}
-	if hasTag(q, meta.UnreachableTag) {
+	if montag.Has(&q.UnknownTags, montag.Unreachable) {
 		c.onUnreachable(r, q)
 		return
 	}
-	if hasTag(q, meta.RaiseEpochsTag) {
+	if montag.Has(&q.UnknownTags, montag.RaiseEpochs) {
 		c.raiseLeaderEpochs(r, q)
 		return
 	}
@@ -56,11 +57,6 @@ func (c *Controller) alterPartition(r *request, q *kmsg.AlterPartitionRequest) {
 	c.commitAndReplyUnlimited(r, recs, resp)
 }
 
-func hasTag(q *kmsg.AlterPartitionRequest, wanted uint32) (found bool) {
-	q.UnknownTags.Each(func(tag uint32, _ []byte) { found = found || tag == wanted })
-	return found
-}
-
 func decodeISRChange(
 	q *kmsg.AlterPartitionRequest, topic meta.UUID, p *kmsg.AlterPartitionRequestTopicPartition,
 ) *meta.ISRChange {
@@ -68,11 +64,9 @@ func decodeISRChange(
 		Topic: topic, Partition: p.Partition, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
 		Recovering: p.LeaderRecoveryState == 1,
 	}
-	p.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == meta.SuccessorsTag {
-			in.Successors = meta.DecodeIDs(value)
-		}
-	})
+	if field, ok := montag.Lookup(&p.UnknownTags, montag.Successors); ok {
+		in.Successors = meta.DecodeIDs(field)
+	}
 	if q.Version < 3 {
 		in.ISR, in.Epochs = meta.ConvertIDs[meta.NodeID](p.NewISR), slices.Repeat([]int64{-1}, len(p.NewISR))
 		return in

@@ -8,20 +8,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/montag"
 	"github.com/kalda/kalda/internal/format/principal"
 	"github.com/kalda/kalda/internal/kafka/controller"
 	"github.com/kalda/kalda/internal/kafka/wire"
 	"github.com/kalda/kalda/internal/peer"
 )
-
-// auditedTag is an empty tagged field of an Envelope. It says that the broker writes the request's lines of
-// the audit trail. For other brokers, such as Apache's, the controller writes them.
-const auditedTag = 0x4b70
-
-func isAudited(env *kmsg.EnvelopeRequest) (audited bool) {
-	env.UnknownTags.Each(func(tag uint32, _ []byte) { audited = audited || tag == auditedTag })
-	return audited
-}
 
 // Wrap puts a client's request, at the version it has, into an Envelope.
 func Wrap(req kmsg.Request, from controller.Origin) *kmsg.EnvelopeRequest {
@@ -29,7 +21,7 @@ func Wrap(req kmsg.Request, from controller.Origin) *kmsg.EnvelopeRequest {
 	format := kmsg.NewRequestFormatter(kmsg.FormatterClientID(from.ClientID))
 	env.RequestData = format.AppendRequest(nil, req, 0)[4:]
 	env.RequestPrincipal = from.Principal.Encode()
-	env.UnknownTags.Set(auditedTag, nil)
+	env.UnknownTags.Set(montag.Audited, nil)
 	switch {
 	case from.Host.To4() != nil:
 		env.ClientHostAddress = from.Host.To4()
@@ -72,7 +64,7 @@ func (s *Server) serveEnvelope(r *wire.Request, env *kmsg.EnvelopeRequest) {
 	}
 	in.from.Listener = r.Conn.Listener
 	record := func(kmsg.Response) {}
-	if !isAudited(env) {
+	if !montag.Has(&env.UnknownTags, montag.Audited) {
 		record = s.Audit.Begin(in.from, in.req)
 	}
 	s.Handle(in.req, in.from, func(resp kmsg.Response) {

@@ -11,6 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/montag"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/kafka/peerlog"
 )
@@ -46,7 +47,8 @@ func (f *fetcher) applyResponse(request int64, sent time.Time) {
 
 // accept returns the offset that an answer is about, or false if the answer is outdated.
 func (fo *follower) accept(request int64, answer *kmsg.FetchResponseTopicPartition) (batch.Offset, bool) {
-	if span, ok := replica.DecodeSpan(tagValue(&answer.UnknownTags, replica.SpanTag)); ok {
+	field, _ := montag.Lookup(&answer.UnknownTags, montag.Span)
+	if span, ok := replica.DecodeSpan(field); ok {
 		return span.From, fo.stream.AcceptSpan(request, span)
 	}
 	return fo.sent.LogEnd, fo.stream.Accept(request)

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/format/montag"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
@@ -49,12 +50,12 @@ func (s *session) put(fo *follower, pos partition.Position, maxBytes int32, mayC
 		int32(pos.LastEpoch)
 	if continues {
 		fo.stream.Acknowledge(s.number)
-		p.UnknownTags.Set(replica.ContinueTag, nil)
+		p.UnknownTags.Set(montag.Continue, nil)
 	} else {
 		fo.stream.Start(s.number, pos.LogEnd)
 	}
 	if fo.noSpace {
-		p.UnknownTags.Set(replica.NoSpaceTag, nil)
+		p.UnknownTags.Set(montag.NoSpace, nil)
 	}
 	partition.TagExpiredLocally(&p.UnknownTags, expired)
 	if n := len(s.req.Topics); n == 0 || s.req.Topics[n-1].TopicID != fo.key.topic {
@@ -99,7 +100,7 @@ func (s *session) request(cfg *Config, wait time.Duration) *kmsg.FetchRequest {
 var singleFetchTags, pipelinedFetchTags = requestTags(0), requestTags(1)
 
 func requestTags(pipelined byte) (tags kmsg.Tags) {
-	tags.Set(replica.PipelineTag, []byte{pipelined})
+	tags.Set(montag.Pipeline, []byte{pipelined})
 	return tags
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/reach"
+	"github.com/kalda/kalda/internal/format/montag"
 )
 
 const (
@@ -96,19 +97,15 @@ func (h *Host) publishWitnesses(round reach.Round) {
 // the controller finds sound, if one answers that knows the report.
 func (h *Host) reportUnreachable() (sound []int64, understood bool) {
 	req := h.alterPartitionRequest(nil)
-	req.UnknownTags.Set(meta.UnreachableTag, nil)
+	req.UnknownTags.Set(montag.Unreachable, nil)
 	resp, ok := h.askController(req).(*kmsg.AlterPartitionResponse)
 	if !ok {
 		return nil, false
 	}
-	resp.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == meta.UnreachableTag {
-			understood = true
-			for _, id := range meta.DecodeIDs(value) {
-				sound = append(sound, int64(id))
-			}
-		}
-	})
+	field, understood := montag.Lookup(&resp.UnknownTags, montag.Unreachable)
+	for _, id := range meta.DecodeIDs(field) {
+		sound = append(sound, int64(id))
+	}
 	return sound, understood
 }
 

@@ -9,11 +9,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/montag"
 )
 
 // ToHighWatermark asks DeleteRecords to delete everything that is committed.
@@ -241,7 +241,7 @@ func (p *Partition) SaveStart() error {
 }
 
 // ExpiredLocally returns how many offsets below pos.LogStart only this replica's own retention has deleted. A
-// fetch at pos sends that number as replica.ExpiredLocallyTag.
+// fetch at pos sends that number as montag.ExpiredLocally.
 //
 // A leader's start counts only once it is durable here, because the leader then acknowledges DeleteRecords.
 func (p *Partition) ExpiredLocally(pos Position) batch.Offset {
@@ -256,7 +256,7 @@ func (p *Partition) StartUnreported() bool {
 // TagExpiredLocally adds the result of ExpiredLocally to a partition of a Fetch request.
 func TagExpiredLocally(tags *kmsg.Tags, n batch.Offset) {
 	if n > 0 {
-		tags.Set(replica.ExpiredLocallyTag, binary.BigEndian.AppendUint64(nil, uint64(n)))
+		tags.Set(montag.ExpiredLocally, binary.BigEndian.AppendUint64(nil, uint64(n)))
 	}
 }
 

@@ -99,7 +99,7 @@ func (b *stateBatch) encodeRead() kmsg.Request {
 			in := input.(*share.Read)
 			p := kmsg.ReadShareGroupStateRequestTopicPartition{Partition: in.Partition, LeaderEpoch: in.LeaderEpoch}
 			if in.Log != nil {
-				montag.Set(&p.UnknownTags, share.LeaderLogTag, in.Log.Values())
+				montag.Set(&p.UnknownTags, montag.LeaderLog, in.Log.Values())
 			}
 			t.Partitions = append(t.Partitions, p)
 		}

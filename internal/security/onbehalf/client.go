@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kbin"
 
+	"github.com/kalda/kalda/internal/format/montag"
 	"github.com/kalda/kalda/internal/format/principal"
 )
 
@@ -15,10 +16,8 @@ type Client struct {
 	Host      netip.Addr
 }
 
-// Tag is a tagged field that Kalda adds to ApiVersions. In the request it holds the Client for whom
-// a node sends all further requests of the connection. A broker that agrees repeats the field in its
-// response. Package montag has the neighboring tags.
-const Tag = 0x4b20
+// Tag is the tagged field of ApiVersions that holds a Client.
+const Tag = montag.OnBehalfOf
 
 // Encode returns the principal as compact bytes, followed by the address.
 func (c Client) Encode() []byte {

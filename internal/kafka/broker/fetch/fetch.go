@@ -41,7 +41,7 @@ type fetch struct {
 	partitions    []fetchPartition
 	forgotten     []replica.PartitionKey
 
-	sentPipelineTag bool // The request has replica.PipelineTag.
+	sentPipelineTag bool // The request has montag.Pipeline.
 	pipelined       bool // It is a follower's, has a session, and others may follow before its response.
 	wasParked       bool
 
@@ -86,7 +86,7 @@ type fetchPartition struct {
 	sessionEntry     *replica.SessionPartition // nil without a session
 	authError        kerr.Code                 // kerr.None if the client may read the topic
 	followerDiskFull bool                      // the follower's disk is full
-	continues        bool                      // The request has replica.ContinueTag.
+	continues        bool                      // The request has montag.Continue.
 	// expiredLocally is a count, not a position: how many offsets just below logStart the follower has deleted
 	// through its own retention, rather than because a leader raised the log start.
 	expiredLocally batch.Offset
