@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
 )
 
 const (
@@ -100,19 +102,7 @@ func (s SavedProfiles) replace(name string, content []byte) error {
 	if err := os.MkdirAll(s.dir, 0o700); err != nil {
 		return err
 	}
-	file, err := os.CreateTemp(s.dir, ".new-*")
-	if err != nil {
-		return err
-	}
-	_, err = file.Write(content)
-	err = errors.Join(err, file.Sync(), file.Close())
-	if err == nil {
-		err = os.Rename(file.Name(), filepath.Join(s.dir, name))
-	}
-	if err != nil {
-		_ = os.Remove(file.Name())
-	}
-	return err
+	return vfs.WritePrivateFile(filepath.Join(s.dir, name), content, vfs.SyncContent, nil)
 }
 
 func isRegularFile(path string) bool {

@@ -16,6 +16,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/config/imageenv"
+	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/container/keytool"
 	"github.com/kalda/kalda/internal/tool/startscript"
@@ -150,10 +151,7 @@ func writePrivateFile(path, text string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	if err := os.WriteFile(path+".tmp", []byte(text), 0o600); err != nil {
-		return err
-	}
-	return os.Rename(path+".tmp", path)
+	return vfs.WritePrivateFile(path, []byte(text), vfs.SyncNothing, nil)
 }
 
 func reportFailure(env *cli.Env, err error) int {

@@ -118,27 +118,14 @@ func (f *folder) commit() error {
 
 // writeFile replaces a file atomically, because a running node may read it. Only certificates are public.
 func writeFile(path, text string) error {
-	dir := filepath.Dir(path)
-	if err := vfs.MakeDir(vfs.OS(), dir, 0o700); err != nil {
+	if err := vfs.MakeDir(vfs.OS(), filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
-	file, err := os.CreateTemp(dir, ".new-*")
-	if err != nil {
+	return vfs.WritePrivateFile(path, []byte(text), vfs.SyncContentAndName, func(file *os.File) error {
+		err := keepOwner(file, path)
+		if err == nil && strings.HasSuffix(path, ".crt") {
+			err = file.Chmod(0o644)
+		}
 		return err
-	}
-	_, err = file.WriteString(text)
-	if err == nil {
-		err = keepOwner(file, path)
-	}
-	if err == nil && strings.HasSuffix(path, ".crt") {
-		err = file.Chmod(0o644)
-	}
-	err = errors.Join(err, file.Sync(), file.Close())
-	if err == nil {
-		err = os.Rename(file.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(file.Name()))
-	}
-	return vfs.OS().SyncDir(dir)
+	})
 }

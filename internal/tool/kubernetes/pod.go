@@ -3,12 +3,12 @@ package kubernetes
 import (
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
@@ -43,8 +43,5 @@ func writeProperties(path string, settings map[string]string) error {
 
 // replaceFile writes a private file, of which a reader never sees a part.
 func replaceFile(path, text string) error {
-	if err := os.WriteFile(path+".tmp", []byte(text), 0o600); err != nil {
-		return err
-	}
-	return os.Rename(path+".tmp", path)
+	return vfs.WritePrivateFile(path, []byte(text), vfs.SyncNothing, nil)
 }

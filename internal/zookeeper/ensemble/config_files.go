@@ -140,16 +140,6 @@ func writeLike(model, path string, data []byte) error {
 	if err != nil {
 		return err
 	}
-	tmp, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.tmp")
-	if err != nil {
-		return err
-	}
-	_, err = tmp.Write(data)
-	if err = errors.Join(err, tmp.Chmod(info.Mode().Perm()), tmp.Sync(), tmp.Close()); err == nil {
-		err = os.Rename(tmp.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(tmp.Name()))
-	}
-	return vfs.OS().SyncDir(filepath.Dir(path))
+	copyMode := func(file *os.File) error { return file.Chmod(info.Mode().Perm()) }
+	return vfs.WritePrivateFile(path, data, vfs.SyncContentAndName, copyMode)
 }
