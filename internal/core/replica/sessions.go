@@ -240,11 +240,10 @@ func (s *Session) unlink(p *SessionPartition) {
 // Sessions is the cache of fetch sessions of a broker, of at most a given number
 // (max.incremental.fetch.session.cache.slots).
 type Sessions struct {
-	slots     int
-	rand      *rand.Rand
-	byID      map[int32]*Session
-	evictions int64
-	removed   []*Session // see TakeRemoved
+	slots   int
+	rand    *rand.Rand
+	byID    map[int32]*Session
+	removed []*Session // see TakeRemoved
 }
 
 // NewSessions makes an empty cache; seed feeds the ids.
@@ -255,9 +254,6 @@ func NewSessions(slots int, seed uint64) *Sessions {
 
 // Len is the number of sessions.
 func (c *Sessions) Len() int { return len(c.byID) }
-
-// Evictions returns the number of sessions that were evicted to make room for others.
-func (c *Sessions) Evictions() int64 { return c.evictions }
 
 // Begin finds the session of an incremental request and marks it busy until End. An error code applies to the
 // whole response.
@@ -336,14 +332,12 @@ func (c *Sessions) evict(now time.Time, s *Session, privileged bool) bool {
 	}
 	if idle != nil && now.Sub(idle.used) > idleLimit {
 		c.Close(idle.id)
-		c.evictions++
 		return true
 	}
 	if small == nil || (small.privileged == privileged && len(small.parts) >= len(s.parts)) {
 		return false
 	}
 	c.Close(small.id)
-	c.evictions++
 	return true
 }
 

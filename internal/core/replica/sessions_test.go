@@ -107,7 +107,7 @@ func TestSessions_AreBounded(t *testing.T) {
 	if c.Create(later, filled(1), false, false) {
 		t.Error("one as small doesn't push another out")
 	}
-	if !c.Create(later, filled(2), false, false) || c.Len() != 2 || c.Evictions() != 1 {
+	if !c.Create(later, filled(2), false, false) || c.Len() != 2 {
 		t.Error("a bigger one takes the place of the smallest old one")
 	}
 	if _, code := c.Begin(later, small.ID(), 2, false); code != kerr.FetchSessionIDNotFound {

@@ -149,10 +149,12 @@ func TestFixupACL(t *testing.T) {
 	}
 }
 
+func aclCount(v *View) int { return v.acls.Len() }
+
 // Znodes with equal ACLs share one entry, which is removed with the last of them.
 func TestACLsAreShared(t *testing.T) {
 	m := newHarness()
-	base := m.tree.View().ACLCount()
+	base := aclCount(m.tree.View())
 	shared := []jute.ACL{{Perms: jute.PermAll, ID: jute.ID{Scheme: "ip", ID: "10.0.0.0/8"}}}
 	for _, path := range []string{"/a", "/b"} {
 		r := createOpen(path)
@@ -166,7 +168,7 @@ func TestACLsAreShared(t *testing.T) {
 	one := m.tree.View()
 	m.prep(1, jute.OpDelete, &jute.PathVersion{Path: "/b", Version: -1}, "OK ")
 	m.applyAll()
-	if n := []int{both.ACLCount(), one.ACLCount(), m.tree.View().ACLCount()}; !cmp.Equal(n, []int{base + 1, base + 1, base}) {
+	if n := []int{aclCount(both), aclCount(one), aclCount(m.tree.View())}; !cmp.Equal(n, []int{base + 1, base + 1, base}) {
 		t.Errorf("the table had %d ACLs at first, then %v", base, n)
 	}
 	for key, acl := range both.ACLs() {

@@ -103,12 +103,12 @@ func TestLoad_CompletesOldAndFuzzySnapshots(t *testing.T) {
 	if _, code := tree.View().Read("/lost", ids); code != jute.OK || tree.Zxid() != 0x70 {
 		t.Errorf("/lost: %v, zxid %v", code, tree.Zxid())
 	}
-	if v.ACLCount() != 2 || v.SessionCount() != 1 { // Key 3, which /zookeeper/config shares, and the empty ACL of key 4.
+	if aclCount(v) != 2 || v.SessionCount() != 1 { // Key 3, which /zookeeper/config shares, and the empty ACL of key 4.
 		var keys []int64
 		for key := range v.ACLs() {
 			keys = append(keys, key)
 		}
-		t.Errorf("%d ACLs with the keys %v, %d sessions", v.ACLCount(), keys, v.SessionCount())
+		t.Errorf("%d ACLs with the keys %v, %d sessions", aclCount(v), keys, v.SessionCount())
 	}
 }
 

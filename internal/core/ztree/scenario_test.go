@@ -2,6 +2,7 @@ package ztree
 
 import (
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"testing"
@@ -150,7 +151,7 @@ func (s *scenario) write(op jute.OpCode, body jute.Record) string {
 	}
 	if op == jute.OpCloseSession {
 		s.sessions.Remove(s.id)
-		s.watches.Drop(WatcherID(s.id))
+		s.watches.DropSome(WatcherID(s.id), math.MaxInt)
 	}
 	fmt.Fprintf(&out, "  %v %s\n", res.Code, res.Path)
 	return strings.ReplaceAll(out.String(), " \n", "\n")

@@ -56,9 +56,6 @@ func (v *View) Sessions() iter.Seq2[SessionID, int32] {
 // SessionTimeout returns the timeout of a session in milliseconds, and whether the session exists.
 func (v *View) SessionTimeout(id SessionID) (int32, bool) { return v.sessions.Get(id) }
 
-// ACLCount returns the number of entries that View.ACLs yields.
-func (v *View) ACLCount() int { return v.acls.Len() }
-
 // ACLs yields the ACLs that znodes refer to, with their keys. It omits the open ACL, whose key is -1.
 func (v *View) ACLs() iter.Seq2[int64, []jute.ACL] {
 	return func(yield func(int64, []jute.ACL) bool) {

@@ -204,11 +204,6 @@ func (w *Watches) removeFromIndex(id WatcherID, path string) {
 	}
 }
 
-// Drop removes all watches of a connection.
-func (w *Watches) Drop(id WatcherID) {
-	w.DropSome(id, len(w.byID[id]))
-}
-
 // DropSome removes a connection's watches on at most maxPaths paths, and reports whether any remain. It lets
 // the driver release its lock between steps when a connection has very many watches.
 func (w *Watches) DropSome(id WatcherID, maxPaths int) bool {

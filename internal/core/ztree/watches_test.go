@@ -2,6 +2,7 @@ package ztree
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -100,13 +101,13 @@ func TestWatchLists(t *testing.T) {
 		w.Remove(1, "/a", jute.WatcherAny) != jute.NoWatcher || w.Remove(9, "/a", jute.WatcherAny) != jute.NoWatcher {
 		t.Error("Remove removed a missing watch, or failed to remove an existing one")
 	}
-	w.Drop(3)
-	w.Drop(99)
+	w.DropSome(3, math.MaxInt)
+	w.DropSome(99, math.MaxInt)
 	if got, want := maps.Collect(w.ByPath()), map[string][]WatcherID{"/a": {2}, "/b": nil}; !cmp.Equal(got, want) {
 		t.Errorf("after 3 left: %v", got)
 	}
-	w.Drop(2)
-	w.Drop(1)
+	w.DropSome(2, math.MaxInt)
+	w.DropSome(1, math.MaxInt)
 	if w.Count() != 0 || w.recursiveCount != 0 || len(w.paths) != 0 || len(w.byID) != 0 {
 		t.Errorf("left behind: %+v", w)
 	}
@@ -151,7 +152,7 @@ func TestWatchPathsAreCopied(t *testing.T) {
 		if w.Check(id, "/a", jute.WatcherPersistent) != jute.OK {
 			t.Errorf("%d no longer watches /a", id)
 		}
-		w.Drop(id)
+		w.DropSome(id, math.MaxInt)
 	}
 	if w.Count() != 0 || len(w.paths) != 0 {
 		t.Errorf("left behind: %+v", w)
