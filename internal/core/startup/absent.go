@@ -23,7 +23,7 @@ func (pl *planner) checkAbsent(r *replica) {
 	for _, d := range pl.plan.Dirs {
 		end, listed := d.RecoveryPoints[r.TopicPartition]
 		switch {
-		case !listed || d.explainsEntry(r):
+		case !listed || d.entryMayBeForOtherFolder(r):
 			continue
 		case d.isLiveCopy() && !pl.mayBeInMissingDir(r) && !r.wasOffline:
 			pl.reportEmpty(r) // The folders were listed before the checkpoint was read.
@@ -51,7 +51,7 @@ func (pl *planner) checkAbsent(r *replica) {
 // an old copy, as a move or a reassignment leaves, and does not explain why the log is absent.
 func (pl *planner) mayBeOutside(r *replica, d *Dir) bool {
 	lists := func(other *Dir) bool {
-		return other != d && other.RecoveryPoints[r.TopicPartition] > 0 && !other.explainsEntry(r)
+		return other != d && other.RecoveryPoints[r.TopicPartition] > 0 && !other.entryMayBeForOtherFolder(r)
 	}
 	return pl.AnyDirFailed || pl.mayBeInMissingDir(r) || slices.ContainsFunc(pl.plan.Dirs, lists)
 }

@@ -109,7 +109,8 @@ func (pl *planner) checkpointsOf(r *replica, f folder) *Dir {
 	}
 	for _, d := range pl.plan.Dirs {
 		_, listed := d.RecoveryPoints[tp]
-		if !listed || !d.Clean && d.ID != r.dirID && !r.wasOffline || d.explainsEntry(r) {
+		trusted := d.Clean || d.ID == r.dirID || r.wasOffline
+		if !listed || !trusted || d.entryMayBeForOtherFolder(r) {
 			continue
 		}
 		if start, ok := d.StartOffsets[tp]; ok {
@@ -120,9 +121,9 @@ func (pl *planner) checkpointsOf(r *replica, f folder) *Dir {
 	return f.dir
 }
 
-// explainsEntry reports whether d's checkpoint entry under r's name may describe another folder: one of an
-// earlier topic, or one that was deleted just before a crash.
-func (d *Dir) explainsEntry(r *replica) bool {
+// entryMayBeForOtherFolder reports whether d's checkpoint entry under r's name may describe another
+// folder: one of an earlier topic, or one that was deleted just before a crash.
+func (d *Dir) entryMayBeForOtherFolder(r *replica) bool {
 	return slices.ContainsFunc(d.Folders, func(f *logdir.Folder) bool {
 		switch {
 		case !f.IsNamedAfter(r.TopicPartition):
