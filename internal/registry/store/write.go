@@ -24,6 +24,9 @@ const (
 	compressBytes = 256 << 10
 )
 
+// errStaleSnapshot means that nothing was appended, and that the write must be planned again.
+var errStaleSnapshot = errors.New("_schemas has changed since it was read")
+
 // Plan returns the records, if any, that carry out a request on a state.
 type Plan func(*subjects.State) ([]schemalog.Record, error)
 
@@ -70,7 +73,7 @@ func (s *Store) planAndAppend(ctx context.Context, plan Plan, repeatable bool) e
 			_, _ = s.Sync(ctx) // Look-ups by id now show the write. It is committed even if this fails.
 			return nil
 		}
-		if !errors.Is(err, kerr.OffsetOutOfRange) {
+		if !errors.Is(err, errStaleSnapshot) {
 			if repeatable || isPermanent(err) || errors.Is(err, kerr.NotEnoughReplicas) {
 				return fmt.Errorf("writing to _schemas: %w", err)
 			}
@@ -82,11 +85,11 @@ func (s *Store) planAndAppend(ctx context.Context, plan Plan, repeatable bool) e
 	}
 }
 
-// append returns OffsetOutOfRange, and has appended nothing, if the log does not end where the snapshot does.
+// append returns errStaleSnapshot if the log does not end where the snapshot does.
 func (s *Store) append(ctx context.Context, after *Snapshot, records []schemalog.Record) error {
 	topicID, p, err := s.partition()
 	if err != nil || topicID != after.topicID {
-		return kerr.OffsetOutOfRange
+		return errStaleSnapshot
 	}
 	encoded, err := encodeBatch(records)
 	if err != nil {
@@ -110,8 +113,8 @@ func (s *Store) append(ctx context.Context, after *Snapshot, records []schemalog
 	answer := &resp.Topics[0].Partitions[0]
 	_, compared := mirrortag.GetStatus(&answer.UnknownTags)
 	switch code := kerr.Code(answer.ErrorCode); {
-	case code == kerr.NotLeaderOrFollower && !compared:
-		return kerr.OffsetOutOfRange
+	case code == kerr.OffsetOutOfRange, code == kerr.NotLeaderOrFollower && !compared:
+		return errStaleSnapshot
 	case code == kerr.PolicyViolation && answer.ErrorMessage != nil: // _schemas is a mirror.
 		return subjects.NotPermitted.Errorf("%s", *answer.ErrorMessage)
 	}
