@@ -10,12 +10,20 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// A Move copies the source's log files in order. A segment only grows: a truncation or a compaction replaces
-// it with another segment value. So one rule follows every change of the source: the copy is cut back to the
-// first segment whose origin has left the source, or has had a hole repaired.
+// A Move copies the source's segments in order, byte for byte, while the source keeps changing. The source
+// segment from which a segment of the copy was read is that segment's origin, and Move.origins records it.
 //
-// The offset index and the time index are built as the verified bytes are written. The epochs, the aborted
-// transactions and the producer snapshots are taken from the source, and never derived.
+// A segment value only grows: a truncation or a compaction puts another value in its place. So a copied
+// segment is valid for as long as the source still has its origin. The one change in place is the repair of a
+// hole, which isCopyOf looks for. Each step of a move does the following:
+//
+//  1. It cuts the copy back to the first segment that is no longer valid.
+//  2. It deletes the leading segments that retention has deleted from the source.
+//  3. It starts the next segment, if the current one is complete.
+//  4. It verifies and appends some batches, which builds the offset index and the time index.
+//  5. It takes the epochs and the aborted transactions of those batches from the source.
+//
+// Producer snapshots are also taken from the source, and never derived.
 
 // sourceState is the source of a move at one moment.
 type sourceState struct {
@@ -63,31 +71,39 @@ func (m *Move) copyChunk(now int64, limit int) (int, error) {
 	if err := m.dropOutdated(&src); err != nil {
 		return 0, err
 	}
-	i := floorSegment(src.segs, m.target.active().base)
-	for ; i+1 < len(src.segs); i++ {
-		hasAllBytes := m.target.active().size.Load() == src.segs[i].size.Load()
-		hasAllOffsets := m.target.EndOffset() == src.segs[i+1].base // A failed write may have left more bytes.
-		if !hasAllBytes && !hasAllOffsets {
-			break
-		}
-		if err := m.startSegment(now, src.segs[i+1]); err != nil {
-			return 0, targetError(err)
-		}
-	}
-	rest := segscan.Range{
-		Pos: m.target.active().size.Load(), Size: src.activeSize, End: m.target.EndOffset(), Limit: src.end,
-	}
-	if i+1 < len(src.segs) {
-		rest.Size, rest.Limit = src.segs[i].size.Load(), src.segs[i+1].base
-	}
-	if err := m.copyBatches(now, src.segs[i], rest, limit); err != nil {
+	origin, rest, err := m.nextRange(now, &src)
+	if err != nil {
 		return 0, err
 	}
-	if len(m.buf) == 0 { // The source may end in a gap.
+	if err := m.copyBatches(now, origin, rest, limit); err != nil {
+		return 0, err
+	}
+	if len(m.buf) == 0 { // The copy has all batches, but the source may end in a gap after them.
 		m.target.end.Store(int64(src.end))
 	}
 	m.copyOffsetsAndEpochs(&src)
-	return len(m.buf), m.copyAborted(src.segs[i], m.target.active())
+	return len(m.buf), m.copyAborted(origin, m.target.active())
+}
+
+// nextRange returns the source segment to read next, and the part of it that the copy lacks. It rolls the
+// copy past each segment that is complete.
+func (m *Move) nextRange(now int64, src *sourceState) (*segment, segscan.Range, error) {
+	i := floorSegment(src.segs, m.target.active().base)
+	size, end := src.activeSize, src.end
+	for ; i+1 < len(src.segs); i++ {
+		sealed, next := src.segs[i], src.segs[i+1]
+		hasAllBytes := m.target.active().size.Load() == sealed.size.Load()
+		hasAllOffsets := m.target.EndOffset() == next.base // A failed write may have left more bytes.
+		if !hasAllBytes && !hasAllOffsets {
+			size, end = sealed.size.Load(), next.base
+			break
+		}
+		if err := m.startSegment(now, next); err != nil {
+			return nil, segscan.Range{}, targetError(err)
+		}
+	}
+	rest := segscan.Range{Pos: m.target.active().size.Load(), Size: size, End: m.target.EndOffset(), Limit: end}
+	return src.segs[i], rest, nil
 }
 
 // copiesFrom returns the target's segments from the one that starts at base, or nil if none does.
@@ -113,9 +129,10 @@ func (m *Move) dropOutdated(src *sourceState) error {
 	if valid == 0 {
 		return m.restart(first)
 	}
-	if valid < len(copies) {
+	if valid < len(copies) { // The first outdated segment is emptied, and gets a new origin.
 		base := copies[valid].base
-		if valid == len(src.segs) || src.segs[valid].base != base || base < m.target.LocalStart() {
+		sourceRollsThere := valid < len(src.segs) && src.segs[valid].base == base
+		if !sourceRollsThere || base < m.target.LocalStart() {
 			return m.restart(first)
 		}
 		if err := m.target.TruncateTo(base); err != nil {
@@ -123,10 +140,16 @@ func (m *Move) dropOutdated(src *sourceState) error {
 		}
 		m.origins[base] = src.segs[valid]
 	}
+	return m.followRetention(src)
+}
+
+// followRetention deletes the copy's segments before the source's first one. Only the snapshot after those
+// segments knows their producers, so it is copied and synced before they go.
+func (m *Move) followRetention(src *sourceState) error {
+	first := src.segs[0]
 	if first.base == m.target.FirstSegmentBase() {
 		return nil
 	}
-	// Retention has deleted segments, and only the snapshot after them knows their producers.
 	m.copyOffsetsAndEpochs(src)
 	if err := m.dropSnapshots(func(o batch.Offset) bool { return o >= first.base }); err != nil {
 		return err
@@ -142,13 +165,15 @@ func (m *Move) dropOutdated(src *sourceState) error {
 	return targetError(err)
 }
 
-// isCopyOf reports whether the target's segment c holds the leading bytes of the source's segment s.
+// isCopyOf reports whether the target's segment c holds the leading bytes of the source's segment s. It does
+// not if it has a hole that was repaired in the source since it was copied.
 func (m *Move) isCopyOf(s, c *segment) bool {
 	copies := m.target.segments()
-	return m.origins[c.base] == s && !slices.ContainsFunc(m.target.Holes(), func(h *HoleError) bool {
+	isOutdatedHole := func(h *HoleError) bool {
 		repaired := !m.source.InHole(h.First)
 		return repaired && floorSegment(copies, h.First) == floorSegment(copies, c.base)
-	})
+	}
+	return m.origins[c.base] == s && !slices.ContainsFunc(m.target.Holes(), isOutdatedHole)
 }
 
 // restart empties the copy, which then begins with the source's first segment.
@@ -197,7 +222,9 @@ func (m *Move) copyBatches(now int64, s *segment, rest segscan.Range, limit int)
 			err = m.readBatches(s, rest, limit)
 		}
 	}
-	after, stateErr := m.readSourceState() // This waits for a truncation that is under way.
+	// A truncation during the read makes its bytes and its error meaningless. Reading the state waits for one
+	// that is under way.
+	after, stateErr := m.readSourceState()
 	switch {
 	case stateErr != nil:
 		return stateErr
@@ -206,15 +233,18 @@ func (m *Move) copyBatches(now int64, s *segment, rest segscan.Range, limit int)
 	case err != nil:
 		return m.source.wrapErr("read", err)
 	}
-	err = m.target.AppendWithoutFlush(now, m.buf)
-	// The copy must know its holes, even one that the source has had repaired since it was read.
-	if err == nil && m.source.WasDamagedAfter(rest.End) {
-		err = m.target.ScrubRange(rest.End, m.target.EndOffset())
-		if err != nil {
-			delete(m.origins, s.base)
-		}
+	if err := m.target.AppendWithoutFlush(now, m.buf); err != nil {
+		return targetError(err)
 	}
-	return targetError(err)
+	if !m.source.WasDamagedAfter(rest.End) {
+		return nil
+	}
+	// The copy must know its holes, even one that the source has had repaired since it was read.
+	if err := m.target.ScrubRange(rest.End, m.target.EndOffset()); err != nil {
+		delete(m.origins, s.base) // Without an origin, the segment is copied again.
+		return targetError(err)
+	}
+	return nil
 }
 
 // readBatches fills buf with intact batches and known holes. It reports damage only in the first entry.
@@ -259,12 +289,14 @@ func (m *Move) copyAborted(s, c *segment) error {
 	if err != nil {
 		return m.source.wrapErr("read transaction index", err)
 	}
-	want = want[:sort.Search(len(want), func(i int) bool { return want[i].Last >= m.target.EndOffset() })]
+	lacksMarker := func(i int) bool { return want[i].Last >= m.target.EndOffset() }
+	want = want[:sort.Search(len(want), lacksMarker)]
 	have, err := c.txn.load(c)
 	if err != nil {
 		return targetError(err)
 	}
-	if len(have) > len(want) || !slices.Equal(have, want[:len(have)]) { // Recovery or a replay has changed it.
+	isPrefix := len(have) <= len(want) && slices.Equal(have, want[:len(have)])
+	if !isPrefix { // Recovery or a replay has changed an index, so the segment is copied again.
 		delete(m.origins, c.base)
 		return ErrChanged
 	}
