@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"math"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -48,11 +48,8 @@ func (n *kraftNode) buildBalancer() error {
 			s := n.quorum.Status()
 			return s.Epoch, s.Active
 		},
-		Connect: func() (balancer.Admin, func()) {
-			c := &brokerClients{node: n.Node, network: network, clients: map[meta.NodeID]*peer.Client{}}
-			return c.call, c.close
-		},
-		Log: n.logs.Named("balancer"),
+		Connect: func() (balancer.Admin, func()) { return n.connectBalancer(network) },
+		Log:     n.logs.Named("balancer"),
 	})
 	n.balancer.RegisterMetrics(n.reg)
 	return nil
@@ -79,32 +76,21 @@ func (n *kraftNode) anyUncleanDefault() bool {
 	return n.cfg.Bool(key)
 }
 
-// brokerClients are the balancer's connections.
-type brokerClients struct {
-	node    *Node
-	network transport.Network
-
-	mu      sync.Mutex
-	clients map[meta.NodeID]*peer.Client
-	turn    int // rotates the calls to AnyBroker, so that an unresponsive broker is not asked forever
-}
-
-// call implements balancer.Admin.
-func (c *brokerClients) call(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
-	client, err := c.clientOf(meta.NodeID(broker))
-	if err != nil {
-		return nil, err
+// connectBalancer returns the balancer's way to the brokers, and the function that closes its connections.
+func (n *kraftNode) connectBalancer(network transport.Network) (balancer.Admin, func()) {
+	pool := &peer.Pool[meta.NodeID]{
+		Client:    peer.Config{Network: network, ClientID: fmt.Sprintf("controller-%d-balancer", n.cfg.NodeID)},
+		ClusterID: n.id.cluster, Addr: n.brokerAddr,
+		Epoch: func(id meta.NodeID) (int64, bool) { return n.image.Load().Broker(id).UnfencedEpoch() },
 	}
-	return client.Call(ctx, req)
-}
-
-func (c *brokerClients) clientOf(id meta.NodeID) (*peer.Client, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	image := c.node.image.Load()
-	if id == meta.NodeID(balancer.AnyBroker) {
+	// The calls to AnyBroker rotate, so that an unresponsive broker is not asked forever.
+	var turns atomic.Uint64
+	admin := func(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
+		if broker != balancer.AnyBroker {
+			return pool.Broker(meta.NodeID(broker)).Request(ctx, req)
+		}
 		var active []meta.NodeID
-		for b := range image.Brokers() {
+		for b := range n.image.Load().Brokers() {
 			if b.Active() {
 				active = append(active, b.ID)
 			}
@@ -112,24 +98,8 @@ func (c *brokerClients) clientOf(id meta.NodeID) (*peer.Client, error) {
 		if len(active) == 0 {
 			return nil, errors.New("no registered broker is available: any that exist are fenced or shutting down")
 		}
-		id = active[c.turn%len(active)]
-		c.turn++
+		turn := turns.Add(1) - 1
+		return pool.Broker(active[turn%uint64(len(active))]).Request(ctx, req)
 	}
-	if b := image.Broker(id); b == nil || b.Fenced { // It may still answer, with outdated metadata.
-		return nil, errors.New("the broker is fenced or not registered")
-	}
-	if c.clients[id] == nil {
-		c.clients[id] = peer.New(peer.Config{
-			Addr:    func() (string, error) { return c.node.brokerAddr(id) },
-			Network: c.network, Identity: peer.FixedIdentity(c.node.id.cluster, id),
-			ClientID: fmt.Sprintf("controller-%d-balancer", c.node.cfg.NodeID),
-		})
-	}
-	return c.clients[id], nil
-}
-
-func (c *brokerClients) close() {
-	for _, client := range c.clients {
-		client.Close()
-	}
+	return admin, pool.Close
 }

@@ -29,7 +29,7 @@ type observer struct {
 	findings  *healthquery.Cache
 	collector healthquery.Collector
 
-	controllers healthquery.Links             // in KRaft mode
+	controllers *healthquery.Links            // in KRaft mode
 	ensemble    healthquery.EnsembleCollector // in ZooKeeper mode
 }
 
@@ -38,7 +38,7 @@ type observer struct {
 func (n *Node) startHealth(brokers transport.Network) {
 	o := &n.observer
 	o.collector = healthquery.Collector{
-		Brokers: &healthquery.Links{Network: brokers, Timeout: healthCallTimeout, ClusterID: n.id.cluster},
+		Brokers: healthquery.NewLinks(brokers, n.id.cluster, healthCallTimeout),
 		TryDial: func(ctx context.Context, addr string) error {
 			conn, err := n.network.Dial(ctx, addr)
 			if err != nil {
@@ -52,8 +52,8 @@ func (n *Node) startHealth(brokers transport.Network) {
 	}
 	switch mode := n.source.(type) {
 	case *kraftNode:
-		o.controllers.Network, o.controllers.Timeout = mode.controllerNetwork(), controlPlaneTimeout
-		toLeader := &healthquery.Links{Network: mode.controllerNetwork(), Timeout: healthCallTimeout}
+		o.controllers = healthquery.NewLinks(mode.controllerNetwork(), "", controlPlaneTimeout)
+		toLeader := healthquery.NewLinks(mode.controllerNetwork(), "", healthCallTimeout)
 		o.collector.Controller, o.collector.KnowsMoves = activeController{mode, toLeader}, true
 		context.AfterFunc(n.running, o.controllers.Close)
 		context.AfterFunc(n.running, toLeader.Close)
@@ -140,7 +140,7 @@ func (n *kraftNode) controlPlane(ctx context.Context) health.ControlPlane {
 		}
 	}
 	delete(addrs, meta.NodeID(n.cfg.NodeID))
-	return health.ControlPlane{Controllers: healthquery.AskControllers(ctx, &n.observer.controllers, addrs)}
+	return health.ControlPlane{Controllers: healthquery.AskControllers(ctx, n.observer.controllers, addrs)}
 }
 
 func (n *zooKeeperNode) controlPlane(ctx context.Context) health.ControlPlane {

@@ -22,7 +22,7 @@ func (n *Node) answeringLeaders() (leaders []meta.NodeID) {
 // brokenLinks returns the leaders that this broker cannot fetch from. A fetch can take half a minute to time
 // out, so a silent leader is also suspected as soon as a replica is out of sync.
 func (n *Node) brokenLinks() []health.BrokenLink {
-	if n.observer.collector.Brokers.Network == nil {
+	if n.observer.collector.Brokers.Client.Network == nil {
 		return nil
 	}
 	img, self := n.image.Load(), meta.NodeID(n.cfg.NodeID)

@@ -3,7 +3,8 @@
 //
 // A Client uses one connection. It dials that on demand and negotiates API versions on it. The calling
 // goroutine writes the request and reads the response. Concurrent calls run one at a time, so traffic that
-// must not wait behind other requests, such as heartbeats, needs a Client of its own.
+// must not wait behind other requests, such as heartbeats, needs a Client of its own. A Pool holds a
+// Client for each broker, and decides how long a call to it may wait.
 //
 // A Client avoids giving up its connection, because a peer at its connection limit would hand the freed slot
 // to the next client in its backlog. So it renews a SASL session on the same connection, and it keeps a

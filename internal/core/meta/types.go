@@ -48,6 +48,14 @@ type Broker struct {
 // Active reports whether the broker may lead partitions and be in ISRs. b may be nil.
 func (b *Broker) Active() bool { return b != nil && !b.Fenced && !b.InControlledShutdown }
 
+// UnfencedEpoch returns the broker's epoch, and false if it is fenced. b may be nil.
+func (b *Broker) UnfencedEpoch() (int64, bool) {
+	if b == nil || b.Fenced {
+		return 0, false
+	}
+	return b.Epoch, true
+}
+
 // Controller is a registered controller. It is immutable once it is in an Image.
 type Controller struct {
 	ID          NodeID

@@ -127,6 +127,7 @@ func (b *Broker) newRemoteTier() *remotelog.Tier {
 	return remotelog.New(&remotelog.Config{
 		Node: c.Node, ClusterID: c.ClusterID, Store: c.RemoteStore, Network: c.Network, Addr: b.brokerAddr,
 		Image: b.Image, Table: func() *partition.Table { return b.state.Host.Table() },
+		BrokerEpoch: func(id meta.NodeID) (int64, bool) { return b.state.Env.Brokers().Broker(id).UnfencedEpoch() },
 		// CurrentImage belongs to the allocator of producer ids, because it gets up-to-date metadata by making the
 		// controller commit a block of those ids.
 		CurrentImage: b.producerIDs.CurrentImage,

@@ -6,7 +6,6 @@
 package interbroker
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,7 +20,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/obs"
@@ -30,12 +28,8 @@ import (
 )
 
 const (
-	maxQueued      = 10_000 // items for one broker
-	maxBatch       = 500    // items in one request
-	defaultTimeout = 30 * time.Second
-	// fenceCheckInterval is how often a request in flight checks whether its broker was fenced. Its
-	// partitions have moved by then, so waiting out the timeout would only prolong the failover.
-	fenceCheckInterval = 200 * time.Millisecond
+	maxQueued = 10_000 // items for one broker
+	maxBatch  = 500    // items in one request
 
 	// An unordered queue spreads up to maxConnections requests evenly over the time that one takes. Requests
 	// that take less than minSpacing never overlap, because larger batches are then worth the wait.
@@ -67,21 +61,19 @@ type Sender[T any] func(call Call, items []T) (deferred []T)
 
 // Queue delivers items of one kind to other brokers. It is safe for concurrent use.
 type Queue[T any] struct {
-	cfg         Config
-	name        string
-	send        Sender[T]
-	connections int // to each broker
-	wg          sync.WaitGroup
+	log   *slog.Logger // rate-limited
+	send  Sender[T]
+	pools []*peer.Pool[meta.NodeID] // each has one connection to each broker
+	wg    sync.WaitGroup
 
 	mu      sync.Mutex
 	brokers map[meta.NodeID]*destination[T] // nil after Close
 }
 
 type destination[T any] struct {
-	id      meta.NodeID
-	clients []*peer.Client
-	busy    []bool // for each client
-	items   []T
+	id    meta.NodeID
+	busy  []bool // for each pool
+	items []T
 
 	sentAt   time.Time     // of the latest request
 	spacing  time.Duration // between the starts of requests that overlap
@@ -90,16 +82,26 @@ type destination[T any] struct {
 
 // NewQueue returns a Queue that keeps the order of items. name ends the client id of its connections.
 func NewQueue[T any](cfg Config, name string, send Sender[T]) *Queue[T] {
-	cfg.Log = obs.RateLimited(cfg.Log)
-	brokers := map[meta.NodeID]*destination[T]{}
-	return &Queue[T]{cfg: cfg, name: name, send: send, connections: 1, brokers: brokers}
+	return newQueue(cfg, name, send, 1)
 }
 
 // NewUnorderedQueue returns a Queue whose items overtake a slow request on further connections. On a long
 // link, an item then waits for a fraction of a request's time, and not for all of it.
 func NewUnorderedQueue[T any](cfg Config, name string, send Sender[T]) *Queue[T] {
-	q := NewQueue(cfg, name, send)
-	q.connections = maxConnections
+	return newQueue(cfg, name, send, maxConnections)
+}
+
+func newQueue[T any](cfg Config, name string, send Sender[T], connections int) *Queue[T] {
+	q := &Queue[T]{log: obs.RateLimited(cfg.Log), send: send, brokers: map[meta.NodeID]*destination[T]{}}
+	clientID := fmt.Sprintf("broker-%d-%s", cfg.Self, name)
+	for range connections {
+		q.pools = append(q.pools, &peer.Pool[meta.NodeID]{
+			Client:    peer.Config{Network: cfg.Network, ClientID: clientID, Idempotent: true},
+			ClusterID: cfg.ClusterID, Timeout: cfg.Timeout,
+			Addr:  func(id meta.NodeID) (string, error) { return Address(cfg.Image(), id, cfg.Listener) },
+			Epoch: func(id meta.NodeID) (int64, bool) { return cfg.Image().Broker(id).UnfencedEpoch() },
+		})
+	}
 	return q
 }
 
@@ -113,13 +115,10 @@ func (q *Queue[T]) Add(to meta.NodeID, item T) {
 // Close fails all items and waits until they are completed.
 func (q *Queue[T]) Close() {
 	q.mu.Lock()
-	brokers := q.brokers
 	q.brokers = nil
 	q.mu.Unlock()
-	for _, d := range brokers {
-		for _, client := range d.clients {
-			client.Close()
-		}
+	for _, pool := range q.pools {
+		pool.Close()
 	}
 	q.wg.Wait()
 }
@@ -132,7 +131,7 @@ func (q *Queue[T]) enqueue(to meta.NodeID, item T) error {
 	}
 	d := q.brokers[to]
 	if d == nil {
-		d = q.newDestination(to)
+		d = &destination[T]{id: to, busy: make([]bool, len(q.pools)), spacing: minSpacing}
 		q.brokers[to] = d
 	}
 	if len(d.items) >= maxQueued {
@@ -141,18 +140,6 @@ func (q *Queue[T]) enqueue(to meta.NodeID, item T) error {
 	d.items = append(d.items, item)
 	q.dispatch(d)
 	return nil
-}
-
-func (q *Queue[T]) newDestination(id meta.NodeID) *destination[T] {
-	d := &destination[T]{id: id, busy: make([]bool, q.connections), spacing: minSpacing}
-	for range q.connections {
-		d.clients = append(d.clients, peer.New(peer.Config{
-			Addr:    func() (string, error) { return Address(q.cfg.Image(), id, q.cfg.Listener) },
-			Network: q.cfg.Network, Identity: peer.FixedIdentity(q.cfg.ClusterID, id),
-			ClientID: fmt.Sprintf("broker-%d-%s", q.cfg.Self, q.name), Idempotent: true,
-		}))
-	}
-	return d
 }
 
 // dispatch sends the waiting items on the first idle connection: at once if no request is in flight, and
@@ -169,8 +156,8 @@ func (q *Queue[T]) dispatch(d *destination[T]) {
 	d.busy[idle], d.sentAt = true, time.Now()
 	q.wg.Go(func() {
 		// A broker at its connection limit may accept no further connection, so no item waits for one.
-		if client := d.clients[idle]; idle == 0 || connect(client) == nil {
-			q.deliver(d, client)
+		if pool := q.pools[idle]; idle == 0 || pool.Do(context.Background(), d.id, connect) == nil {
+			q.deliver(d, pool)
 		}
 		q.mu.Lock()
 		defer q.mu.Unlock()
@@ -179,9 +166,9 @@ func (q *Queue[T]) dispatch(d *destination[T]) {
 	})
 }
 
-// connect dials unless the client has a connection. The client itself bounds the wait.
-func connect(client *peer.Client) error {
-	_, err := client.Version(context.Background(), kmsg.ApiVersions, math.MaxInt16)
+// connect dials unless the client has a connection.
+func connect(ctx context.Context, client *peer.Client) error {
+	_, err := client.Version(ctx, kmsg.ApiVersions, math.MaxInt16)
 	return err
 }
 
@@ -199,7 +186,7 @@ func (q *Queue[T]) dispatchAfter(d *destination[T], wait time.Duration) {
 }
 
 // deliver makes one request, and puts the items that it had no room for back at the head of the queue.
-func (q *Queue[T]) deliver(d *destination[T], client *peer.Client) {
+func (q *Queue[T]) deliver(d *destination[T], pool *peer.Pool[meta.NodeID]) {
 	q.mu.Lock()
 	batch := slices.Clone(d.items[:min(len(d.items), maxBatch)])
 	d.items = slices.Delete(d.items, 0, len(batch))
@@ -208,33 +195,32 @@ func (q *Queue[T]) deliver(d *destination[T], client *peer.Client) {
 		return
 	}
 	began := time.Now()
-	deferred := q.send(func(req kmsg.Request) (kmsg.Response, error) { return q.call(d.id, client, req) }, batch)
+	deferred := q.send(func(req kmsg.Request) (kmsg.Response, error) { return q.call(pool, d.id, req) }, batch)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	d.spacing = min(max(time.Since(began)/maxConnections, minSpacing), maxSpacing)
 	d.items = slices.Insert(d.items, 0, deferred...)
 }
 
-func (q *Queue[T]) call(id meta.NodeID, client *peer.Client, req kmsg.Request) (kmsg.Response, error) {
-	b := q.cfg.Image().Broker(id)
-	if b == nil || b.Fenced {
-		return nil, fmt.Errorf("broker %d is fenced or not registered", id)
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(q.cfg.Timeout, defaultTimeout))
-	defer cancel()
-	defer time.AfterFunc(fenceCheckInterval, func() {
-		q.awaitFence(ctx, b)
-		cancel()
-	}).Stop()
-	if req.Key() == int16(kmsg.AddPartitionsToTxn) && servesOnlyClients(ctx, client) {
-		return nil, fmt.Errorf("%w: the other broker lacks AddPartitionsToTxn v4, the first version for requests between brokers", peer.ErrUnsupportedVersion)
-	}
-	resp, err := client.Call(ctx, req)
-	if err != nil && !errors.Is(err, peer.ErrClosed) {
-		q.cfg.Log.Warn("request to another broker failed", "broker", id, "error", err)
+func (q *Queue[T]) call(
+	pool *peer.Pool[meta.NodeID], id meta.NodeID, req kmsg.Request,
+) (resp kmsg.Response, err error) {
+	err = pool.Do(context.Background(), id, func(ctx context.Context, client *peer.Client) error {
+		if req.Key() == int16(kmsg.AddPartitionsToTxn) && servesOnlyClients(ctx, client) {
+			return errServesOnlyClients
+		}
+		resp, err = client.Call(ctx, req)
+		return err
+	})
+	expected := errors.Is(err, peer.ErrClosed) || errors.Is(err, peer.ErrFenced) ||
+		errors.Is(err, errServesOnlyClients)
+	if err != nil && !expected {
+		q.log.Warn("request to another broker failed", "broker", id, "error", err)
 	}
 	return resp, err
 }
+
+var errServesOnlyClients = fmt.Errorf("%w: the other broker lacks AddPartitionsToTxn v4, the first version for requests between brokers", peer.ErrUnsupportedVersion)
 
 // servesOnlyClients reports whether the broker lacks the versions of AddPartitionsToTxn that brokers send.
 func servesOnlyClients(ctx context.Context, client *peer.Client) bool {
@@ -248,18 +234,6 @@ func servesOnlyClients(ctx context.Context, client *peer.Client) bool {
 		ClientSoftwareName: "kalda", ClientSoftwareVersion: "1", NodeID: -1,
 	})
 	return err == nil
-}
-
-// awaitFence returns when this registration of the broker is fenced or replaced, or ctx ends.
-func (q *Queue[T]) awaitFence(ctx context.Context, b *meta.Broker) {
-	for {
-		if now := q.cfg.Image().Broker(b.ID); now == nil || now.Fenced || now.Epoch != b.Epoch {
-			return
-		}
-		if !clock.Sleep(ctx.Done(), fenceCheckInterval) {
-			return
-		}
-	}
 }
 
 // Address returns where a broker advertises the inter-broker listener.

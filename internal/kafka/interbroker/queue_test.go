@@ -87,7 +87,7 @@ func TestFencingEndsTheRequestsToABroker(t *testing.T) {
 			t.Fatalf("failed before the broker was fenced: %v", <-results)
 		}
 		fence()
-		time.Sleep(2 * fenceCheckInterval)
+		time.Sleep(2 * peer.WatchInterval)
 		if len(results) != 2 {
 			t.Errorf("%d of 2 items were completed", len(results))
 		}

@@ -26,9 +26,8 @@ const (
 	// Older versions of Kalda refuse it, and serve DebugReplica that far if they know that the leader recovers.
 	FutureReplica = -3
 
-	fetchBytes       = 1 << 20
-	maxResponseBytes = 128 << 20
-	callTimeout      = 30 * time.Second
+	fetchBytes  = 1 << 20
+	callTimeout = 30 * time.Second
 )
 
 var errThrottled = errors.New("a client quota throttles the copy; " +
@@ -43,22 +42,29 @@ type Config struct {
 	Addr func(meta.NodeID) (string, error)
 }
 
-// Clients holds one goroutine's connections to other brokers.
+// Clients holds one goroutine's connections to other brokers. It calls fenced brokers too, because their logs
+// may hold the only copy of some records.
 type Clients struct {
 	cfg     Config
 	purpose string
-	clients map[meta.NodeID]*peer.Client
+	pool    *peer.Pool[meta.NodeID]
 	errs    *sync.Map // an error for each meta.NodeID that has failed; shared with siblings
 }
 
 // NewClients returns Clients that connect on first use. purpose is the last part of their client id.
 func (cfg Config) NewClients(purpose string) *Clients {
-	return &Clients{cfg, purpose, map[meta.NodeID]*peer.Client{}, new(sync.Map)}
+	pool := &peer.Pool[meta.NodeID]{
+		Client:    peer.Config{Network: cfg.Network, ClientID: fmt.Sprintf("broker-%d-%s", cfg.NodeID, purpose)},
+		ClusterID: cfg.ClusterID, Timeout: callTimeout, Addr: cfg.Addr,
+	}
+	return &Clients{cfg, purpose, pool, new(sync.Map)}
 }
 
 // Sibling returns Clients for another goroutine. They have their own connections, but share c's errors.
 func (c *Clients) Sibling() *Clients {
-	return &Clients{c.cfg, c.purpose, map[meta.NodeID]*peer.Client{}, c.errs}
+	sibling := c.cfg.NewClients(c.purpose)
+	sibling.errs = c.errs
+	return sibling
 }
 
 // HasErrors reports whether a broker has failed since ForgetErrors.
@@ -73,11 +79,7 @@ func (c *Clients) HasErrors() bool {
 func (c *Clients) ForgetErrors() { c.errs.Clear() }
 
 // Close closes the connections.
-func (c *Clients) Close() {
-	for _, client := range c.clients {
-		client.Close()
-	}
-}
+func (c *Clients) Close() { c.pool.Close() }
 
 // Call sends a request to a broker. After a failure it returns the same error until ForgetErrors, so that a
 // dead broker costs one timeout, and not one for each partition.
@@ -85,16 +87,7 @@ func (c *Clients) Call(ctx context.Context, id meta.NodeID, req kmsg.Request) (k
 	if err, failed := c.errs.Load(id); failed {
 		return nil, err.(error)
 	}
-	if c.clients[id] == nil {
-		c.clients[id] = peer.New(peer.Config{
-			Addr: func() (string, error) { return c.cfg.Addr(id) }, Network: c.cfg.Network,
-			ClientID: fmt.Sprintf("broker-%d-%s", c.cfg.NodeID, c.purpose), MaxResponseBytes: maxResponseBytes,
-			Identity: peer.FixedIdentity(c.cfg.ClusterID, id),
-		})
-	}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	resp, err := c.clients[id].Call(ctx, req)
+	resp, err := c.pool.Broker(id).Request(ctx, req)
 	if err != nil {
 		c.errs.Store(id, err)
 	}

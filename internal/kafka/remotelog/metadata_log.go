@@ -131,7 +131,7 @@ func (l networkLog) append(ctx context.Context, data []byte) error {
 		Topic: l.partition.Topic, TopicID: l.partition.TopicID,
 		Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: l.partition.Number, Records: data}},
 	}}
-	resp, err := l.call(ctx, req)
+	resp, err := l.broker.Request(ctx, req)
 	if err != nil {
 		return err
 	}

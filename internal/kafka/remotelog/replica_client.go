@@ -27,33 +27,27 @@ const (
 
 // replicaClient asks one replica of a partition, usually its leader, in one leader epoch.
 type replicaClient struct {
-	peer        *peer.Client
+	broker      kmsg.Requestor
 	partition   tiering.Partition
 	leaderEpoch int32
 	replicaID   int32
 }
 
-// replicaClient shares one connection to each broker among all callers.
-func (t *Tier) replicaClient(p tiering.Partition, broker meta.NodeID, epoch, replicaID int32) replicaClient {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.clients[broker] == nil {
-		t.clients[broker] = peer.New(peer.Config{
-			Addr: func() (string, error) { return t.cfg.Addr(broker) }, Network: t.cfg.Network, Idempotent: true,
-			ClientID: fmt.Sprintf("broker-%d-remote-log", t.self),
-			Identity: peer.FixedIdentity(t.cfg.ClusterID, broker),
-		})
-		if t.closed {
-			t.clients[broker].Close()
-		}
+func newPool(cfg *Config, epoch func(meta.NodeID) (int64, bool)) *peer.Pool[meta.NodeID] {
+	clientID := fmt.Sprintf("broker-%d-remote-log", cfg.Node.NodeID)
+	return &peer.Pool[meta.NodeID]{
+		Client:    peer.Config{Network: cfg.Network, ClientID: clientID, Idempotent: true},
+		ClusterID: cfg.ClusterID, Timeout: callTimeout, Addr: cfg.Addr, Epoch: epoch,
 	}
-	return replicaClient{t.clients[broker], p, epoch, replicaID}
 }
 
-func (c replicaClient) call(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	return c.peer.Call(ctx, req)
+// replicaClient asks a leader, or with peerlog.DebugReplica any replica, even on a fenced broker.
+func (t *Tier) replicaClient(p tiering.Partition, broker meta.NodeID, epoch, replicaID int32) replicaClient {
+	pool := t.leaders
+	if replicaID == peerlog.DebugReplica {
+		pool = t.anyReplicas
+	}
+	return replicaClient{pool.Broker(broker), p, epoch, replicaID}
 }
 
 func (c replicaClient) listOffset(ctx context.Context, timestamp int64) (batch.Offset, error) {
@@ -64,7 +58,7 @@ func (c replicaClient) listOffset(ctx context.Context, timestamp int64) (batch.O
 	req.Topics = []kmsg.ListOffsetsRequestTopic{
 		{Topic: c.partition.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{part}},
 	}
-	resp, err := c.call(ctx, req)
+	resp, err := c.broker.Request(ctx, req)
 	if err != nil {
 		return 0, err
 	}
@@ -103,7 +97,7 @@ func (c replicaClient) fetch(
 	req.Topics = []kmsg.FetchRequestTopic{{
 		Topic: c.partition.Topic, TopicID: c.partition.TopicID, Partitions: []kmsg.FetchRequestTopicPartition{part},
 	}}
-	resp, err := c.call(ctx, req)
+	resp, err := c.broker.Request(ctx, req)
 	if err != nil {
 		return answer, err
 	}
@@ -124,7 +118,7 @@ func (c replicaClient) epochEnd(ctx context.Context, epoch batch.Epoch) (batch.O
 	req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{
 		{Topic: c.partition.Topic, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{part}},
 	}
-	resp, err := c.call(ctx, req)
+	resp, err := c.broker.Request(ctx, req)
 	if err != nil {
 		return 0, err
 	}

@@ -39,10 +39,11 @@ func (t *Tier) restore(r *replica, leaderEpoch int32, source meta.NodeID) error 
 		!r.Config().Tiering.Enabled {
 		return nil
 	}
-	client := t.replicaClient(r.id, source, leaderEpoch, int32(t.self))
+	askAs := int32(t.self)
 	if role.CatchingUp {
-		client.replicaID = peerlog.DebugReplica
+		askAs = peerlog.DebugReplica
 	}
+	client := t.replicaClient(r.id, source, leaderEpoch, askAs)
 	localStart, err := client.listOffset(t.ctx, partition.EarliestLocal)
 	if err != nil {
 		return err

@@ -34,6 +34,9 @@ type Config struct {
 	Network transport.Network
 	// Addr returns the address of a broker's inter-broker listener.
 	Addr func(meta.NodeID) (string, error)
+	// BrokerEpoch returns false for a broker that is fenced or not registered. It is at least as new as any
+	// partition's role, which Image is not.
+	BrokerEpoch func(meta.NodeID) (int64, bool)
 	// CreateMetadataTopic asks the controller for __remote_log_metadata, and does not wait.
 	CreateMetadataTopic func()
 	// CurrentImage returns metadata that includes everything which was committed before the call.
@@ -76,6 +79,9 @@ type Tier struct {
 	streams   *streams
 	totals    Counters
 
+	// A fenced broker leads nothing, but its replica may still have records that no other has.
+	leaders, anyReplicas *peer.Pool[meta.NodeID]
+
 	ctx      context.Context
 	cancel   context.CancelFunc
 	tasks    sync.WaitGroup
@@ -87,7 +93,6 @@ type Tier struct {
 	topics   map[meta.UUID]*Counters
 	metadata metadataTopic
 	retries  tier.Retries
-	clients  map[meta.NodeID]*peer.Client
 }
 
 // settings are those that can change while the broker runs, and have no other owner.
@@ -105,7 +110,7 @@ func New(cfg *Config) *Tier {
 		interval:   node.Duration(setting.RemoteLogManagerTaskIntervalMs),
 		limitedLog: obs.RateLimited(cfg.Log), roundDue: make(chan struct{}, 1),
 		replicas: map[*partition.Partition]*replica{}, topics: map[meta.UUID]*Counters{},
-		clients: map[meta.NodeID]*peer.Client{},
+		leaders: newPool(cfg, cfg.BrokerEpoch), anyReplicas: newPool(cfg, nil),
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.store = objectstore.Client{
@@ -188,10 +193,9 @@ func (t *Tier) Close() {
 	t.cancel()
 	t.mu.Lock()
 	t.closed = true
-	for _, c := range t.clients {
-		c.Close()
-	}
 	t.mu.Unlock()
+	t.leaders.Close()
+	t.anyReplicas.Close()
 	done := make(chan struct{})
 	go func() {
 		t.tasks.Wait()

@@ -11,7 +11,7 @@ import (
 
 func TestOnlyANeededRouteIsAFault(t *testing.T) {
 	collector := Collector{
-		Brokers: &Links{Network: clientPorts{}, Timeout: time.Hour},
+		Brokers: NewLinks(clientPorts{}, "", time.Hour),
 		TryDial: func(context.Context, string) error { return syscall.ECONNREFUSED },
 	}
 	defer collector.Brokers.Close()

@@ -42,7 +42,7 @@ type Listener struct {
 }
 
 func (l Listener) newLinks() *Links {
-	return &Links{Network: l.Network, ClusterID: l.ClusterID, Timeout: 2 * CallBackTimeout}
+	return NewLinks(l.Network, l.ClusterID, 2*CallBackTimeout)
 }
 
 // Call opens a new connection, logs in, and checks that the right node answers.

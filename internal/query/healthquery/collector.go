@@ -32,7 +32,7 @@ type Collector struct {
 
 // Collect adds the nodes' own answers to a cluster's metadata.
 func (k *Collector) Collect(ctx context.Context, c *health.Cluster) {
-	k.Brokers.retain(func(id meta.NodeID) bool { return c.Broker(id) != nil })
+	k.Brokers.Retain(func(id meta.NodeID) bool { return c.Broker(id) != nil })
 	var calls sync.WaitGroup
 	led := ledPartitions(c.Topics)
 	for _, b := range c.Brokers {

@@ -50,7 +50,7 @@ func QuorumMembers(q *kafkaquery.Quorum) (members []health.QuorumMember) {
 
 // AskControllers asks the controllers at these addresses for their reports.
 func AskControllers(ctx context.Context, links *Links, addrs map[meta.NodeID]string) []health.Controller {
-	links.retain(func(id meta.NodeID) bool { return addrs[id] != "" })
+	links.Retain(func(id meta.NodeID) bool { return addrs[id] != "" })
 	controllers := make([]health.Controller, len(addrs))
 	var calls sync.WaitGroup
 	for i, id := range slices.Sorted(maps.Keys(addrs)) {

@@ -21,6 +21,7 @@ import (
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/peer"
 	"github.com/kalda/kalda/internal/query/healthquery"
 	"github.com/kalda/kalda/internal/transport"
@@ -91,18 +92,15 @@ func (s *survey) noteRestart(r *health.Report) {
 }
 
 func (c Cluster) askThrough(ctx context.Context, addr string, node int32) (v canstop.Verdict, err error) {
-	bootstrap := &healthquery.Links{Network: c.Network, Timeout: callTimeout}
+	bootstrap := healthquery.NewLinks(c.Network, "", callTimeout)
 	defer bootstrap.Close()
 	server := bootstrap.To(meta.NoNode, addr)
 	md, err := metadataOf(ctx, server, []string{rand.Text()})
 	if err != nil {
 		return v, err
 	}
-	links := &healthquery.Links{Network: c.Network, Timeout: callTimeout}
+	links := healthquery.NewLinks(c.Network, nullable.ValueOr(md.ClusterID, ""), callTimeout)
 	defer links.Close()
-	if md.ClusterID != nil {
-		links.ClusterID = *md.ClusterID
-	}
 	s := &survey{node: node, brokers: map[int32]kmsg.Requestor{}}
 	s.SeesAnyTopic = !deniesTopic(md)
 	s.Moves = map[canstop.PartitionID]canstop.Move{}

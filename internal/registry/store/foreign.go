@@ -30,7 +30,7 @@ func (s *Store) FindForeignTopic(ctx context.Context) string {
 			continue
 		}
 		found := false
-		leader := broker{&s.writes, topic.Partitions[0].Leader}
+		leader := s.writes.Broker(topic.Partitions[0].Leader)
 		_ = Scan(ctx, leader, topic.Name, func(_ int64, first schemalog.Record) bool {
 			key, err := schemalog.DecodeKey(first.Key)
 			found = err == nil && key.IsKnown()
@@ -42,16 +42,6 @@ func (s *Store) FindForeignTopic(ctx context.Context) string {
 		}
 	}
 	return ""
-}
-
-// broker is one of the brokers, as a kmsg.Requestor.
-type broker struct {
-	all *brokers
-	id  meta.NodeID
-}
-
-func (b broker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	return call[kmsg.Response](ctx, b.all, b.id, req)
 }
 
 // Visitor gets a record that is valid only during the call. It returns false to end the scan.

@@ -104,7 +104,7 @@ func (s *Store) listOffset(ctx context.Context, id meta.NodeID, epoch int32, tim
 		Topic:      schemalog.Topic,
 		Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: epoch, Timestamp: timestamp}},
 	}}
-	resp, err := call[*kmsg.ListOffsetsResponse](ctx, &s.reads, id, req)
+	resp, err := req.RequestWith(ctx, s.reads.Broker(id))
 	if err != nil {
 		return 0, err
 	}
@@ -142,7 +142,7 @@ func (s *Store) fetch(ctx context.Context, p *meta.Partition, draft *Snapshot, l
 	from := kmsg.NewFetchRequestTopicPartition()
 	from.FetchOffset, from.LastFetchedEpoch = draft.next, draft.lastEpoch
 	from.CurrentLeaderEpoch, from.PartitionMaxBytes = p.LeaderEpoch, fetchBytes
-	answer, err := fetchPartition(ctx, broker{&s.reads, p.Leader}, schemalog.Topic, from)
+	answer, err := fetchPartition(ctx, s.reads.Broker(p.Leader), schemalog.Topic, from)
 	if err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/subjects"
 	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/peer"
 	"github.com/kalda/kalda/internal/transport"
 )
 
@@ -59,7 +60,7 @@ type Store struct {
 	cfg Config
 	log *slog.Logger // rate-limited
 	// Each has its own connections, so that an append that waits for its commit delays no read.
-	reads, writes brokers
+	reads, writes *peer.Pool[meta.NodeID]
 
 	current   atomic.Pointer[Snapshot] // nil until the log has been read to its end
 	failure   atomic.Pointer[error]    // the outcome of the last round
@@ -83,9 +84,8 @@ type round struct {
 func New(cfg Config) *Store {
 	s := &Store{
 		cfg: cfg, log: obs.RateLimited(cfg.Log), wakeup: make(chan struct{}, 1), writeSlot: make(chan struct{}, 1),
-		lostIDs: make(chan struct{}, 1),
+		lostIDs: make(chan struct{}, 1), reads: newPool(&cfg), writes: newPool(&cfg),
 	}
-	s.reads.cfg, s.writes.cfg = &s.cfg, &s.cfg
 	s.nextRound.Store(&round{done: make(chan struct{})})
 	s.failure.Store(new(errors.New("_schemas is still being loaded")))
 	return s
@@ -93,8 +93,8 @@ func New(cfg Config) *Store {
 
 // Run follows the log until ctx ends.
 func (s *Store) Run(ctx context.Context) {
-	defer s.reads.close()
-	defer s.writes.close()
+	defer s.reads.Close()
+	defer s.writes.Close()
 	var reserving sync.WaitGroup
 	defer reserving.Wait()
 	reserving.Go(func() { s.reserveLostIDs(ctx) })

@@ -30,7 +30,7 @@ func (s *Store) FindUsedID(ctx context.Context) int32 {
 				continue
 			}
 			from := topicPartition{topic.Name, int32(i)}
-			_ = scanNewest(ctx, broker{&s.writes, leader}, from, func(_ int64, r schemalog.Record) bool {
+			_ = scanNewest(ctx, s.writes.Broker(leader), from, func(_ int64, r schemalog.Record) bool {
 				id, sampled = max(id, carriedID(r.Key), carriedID(r.Value)), true
 				return true
 			})

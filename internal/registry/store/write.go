@@ -15,6 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/schemalog"
+	"github.com/kalda/kalda/internal/peer"
 )
 
 const (
@@ -103,7 +104,7 @@ func (s *Store) append(ctx context.Context, after *Snapshot, records []schemalog
 			{Topic: schemalog.Topic, Partitions: []kmsg.ProduceRequestTopicPartition{sent}},
 		},
 	}
-	resp, err := call[*kmsg.ProduceResponse](ctx, &s.writes, p.Leader, req)
+	resp, err := req.RequestWith(ctx, s.writes.Broker(p.Leader))
 	if err != nil {
 		return err
 	}
@@ -139,6 +140,9 @@ func encodeBatch(records []schemalog.Record) ([]byte, error) {
 // unnoticed, but it reads the log to its end before it writes.
 func (s *Store) checkNoForeignRegistry(ctx context.Context) error {
 	members, err := s.foreignMembers(ctx)
+	if errors.Is(err, peer.ErrClosed) {
+		return subjects.StoreError.Errorf("the node is stopping")
+	}
 	if err != nil {
 		return fmt.Errorf("looking for another registry in the group %s: %w", s.cfg.ForeignGroup, err)
 	}
@@ -157,12 +161,12 @@ func (s *Store) foreignMembers(ctx context.Context) (int, error) {
 	}
 	if s.cfg.Image().Topic("__consumer_offsets") == nil { // There are no groups, and asking would create it.
 		// The append must not be the first request on a connection that the leader has closed as idle.
-		_, err := call[*kmsg.MetadataResponse](ctx, &s.writes, p.Leader,
-			&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
+		noTopics := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}
+		_, err := noTopics.RequestWith(ctx, s.writes.Broker(p.Leader))
 		return 0, err
 	}
 	find := &kmsg.FindCoordinatorRequest{CoordinatorKey: s.cfg.ForeignGroup}
-	found, err := call[*kmsg.FindCoordinatorResponse](ctx, &s.writes, p.Leader, find)
+	found, err := find.RequestWith(ctx, s.writes.Broker(p.Leader))
 	if err != nil {
 		return 0, err
 	}
@@ -170,7 +174,7 @@ func (s *Store) foreignMembers(ctx context.Context) (int, error) {
 		return 0, err
 	}
 	describe := &kmsg.DescribeGroupsRequest{Groups: []string{s.cfg.ForeignGroup}}
-	resp, err := call[*kmsg.DescribeGroupsResponse](ctx, &s.writes, meta.NodeID(found.NodeID), describe)
+	resp, err := describe.RequestWith(ctx, s.writes.Broker(meta.NodeID(found.NodeID)))
 	if err != nil {
 		return 0, err
 	}

@@ -148,3 +148,23 @@ func TestTiered_OnePauseDoesNotSlowLocalRecordsForGood(t *testing.T) {
 		})
 	}
 }
+
+// The leader of the metadata topic falls silent while broker 2 is reading from it.
+func TestTiered_CopiesResumeOnceASilentMetadataLeaderIsFenced(t *testing.T) {
+	t.Parallel()
+	properties := append(slices.Clone(tieringProperties),
+		"broker.session.timeout.ms=3000", "broker.heartbeat.interval.ms=500")
+	Run(t, Config{Controllers: 1, Brokers: 3, Properties: properties}, func(t *testing.T, cluster *Cluster) {
+		c := tieredCluster{cluster}
+		c.CreateTopicOn(tiering.MetadataTopic, []int32{4, 3}, "retention.ms=-1")
+		c.CreateTopicOn("t", []int32{2}, "remote.storage.enable=true", "local.retention.ms=1000")
+		c.addSegments("a")
+		silentSince := time.Now()
+		c.Isolate(c.Node(4))
+		c.Produce("t", 0, "b")
+		c.awaitSegments(0, 1)
+		if took := time.Since(silentSince); took > 7*time.Second {
+			t.Errorf("the next copy took %v, as if the call to the fenced broker had timed out", took)
+		}
+	})
+}

@@ -122,7 +122,7 @@ func (x *examination) attachCluster(
 	nodes := *c
 	nodes.Topics = nil
 	x.attachJSON("cluster.json", nodes)
-	links := &healthquery.Links{Network: network, Timeout: clusterCheckTimeout}
+	links := healthquery.NewLinks(network, "", clusterCheckTimeout)
 	defer links.Close()
 	for _, b := range c.Brokers {
 		id := fmt.Sprint(b.ID)

@@ -29,7 +29,7 @@ func (x *examination) checkCluster(ctx context.Context) {
 	if security == nil {
 		return
 	}
-	bootstrap := &healthquery.Links{Network: security, Timeout: clusterCheckTimeout / 2}
+	bootstrap := healthquery.NewLinks(security, "", clusterCheckTimeout/2)
 	defer bootstrap.Close()
 	server := bootstrap.To(meta.NoNode, addr)
 	c, err := healthquery.Describe(ctx, server)
@@ -41,10 +41,10 @@ func (x *examination) checkCluster(ctx context.Context) {
 	}
 	c.Address, c.CommandConfig = addr, x.options.ClientFile
 	c.NeedsProfile = x.logsInAsNode
-	brokers := &healthquery.Links{Network: security, Timeout: dialTimeout, ClusterID: c.ID}
+	brokers := healthquery.NewLinks(security, c.ID, dialTimeout)
 	defer brokers.Close()
 	// A forwarded request may hang, so it has a connection of its own.
-	forwarding := &healthquery.Links{Network: security, Timeout: dialTimeout}
+	forwarding := healthquery.NewLinks(security, "", dialTimeout)
 	defer forwarding.Close()
 	collector := healthquery.Collector{
 		Brokers: brokers, TryDial: x.host.TryDial, Controller: forwarding.To(meta.NoNode, addr),

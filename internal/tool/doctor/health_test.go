@@ -179,7 +179,7 @@ func TestHealth_FollowerCannotReachItsLeader(t *testing.T) {
 func TestHealth_DoctorCausesNoSASLError(t *testing.T) {
 	clustertest.Run(t, clustertest.Config{Combined: 1}, func(t *testing.T, c *clustertest.Cluster) {
 		wantOnly(t, c, 1, "")
-		links := healthquery.Links{Network: c.Net.Host(clustertest.ClientHost), Timeout: time.Minute}
+		links := healthquery.NewLinks(c.Net.Host(clustertest.ClientHost), "", time.Minute)
 		defer links.Close()
 		a, _, err := healthquery.Ask(t.Context(), links.To(1, c.Node(1).Addr()), healthquery.Question{Diagnostics: true})
 		if err != nil || !strings.Contains(a.Metrics, "errors_total") || strings.Contains(a.Metrics, "ILLEGAL_SASL_STATE") {

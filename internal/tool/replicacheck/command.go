@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/peer"
 	"github.com/kalda/kalda/internal/security/javaregex"
@@ -69,9 +70,14 @@ func (v *verifier) connect(o *opt.Options) (client *kgo.Client, err error) {
 			return nil, err
 		}
 	}
-	if v.network, err = kclient.LoadSecurity(v.env, props); err != nil {
+	network, err := kclient.LoadSecurity(v.env, props)
+	if err != nil {
 		return nil, err
 	}
+	v.brokers = &peer.Pool[int32]{Timeout: v.fetchTimeout(), Client: peer.Config{
+		Network: network, ClientID: "replica-verification", Idempotent: true,
+		MaxVersions: map[kmsg.Key]int16{kmsg.Fetch: fetchVersion},
+	}}
 	return kclient.ConnectAdmin(v.env, kclient.BootstrapServers(o), props)
 }
 
@@ -79,7 +85,7 @@ func newVerifier(env *cli.Env, o *opt.Options) (*verifier, error) {
 	if kclient.BootstrapServers(o) == "" {
 		return nil, cmp.Or(o.Require("broker-list"), errors.New("--broker-list is empty"))
 	}
-	v := &verifier{env: env, once: o.Has("once"), clients: map[string]*peer.Client{}}
+	v := &verifier{env: env, once: o.Has("once")}
 	start := int64(-1) // In ListOffsets, timestamp -1 is the log's end, and -2 is its start.
 	if v.once {        // Starting at the end would leave nothing to check.
 		start = -2

@@ -8,8 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/kalda/kalda/internal/peer"
 )
 
 const (
@@ -59,10 +57,9 @@ func (v *verifier) fetchAll(ctx context.Context) {
 	var wg sync.WaitGroup
 	for id, f := range fetches {
 		if addr, live := v.brokerAddrs[id]; live {
-			client := v.clientFor(addr)
 			wg.Go(func() {
 				defer v.retries.ReportIfSlow(fmt.Sprintf("broker %d has not answered Fetch yet", id))()
-				f.send(ctx, client)
+				f.send(ctx, v.brokers.To(id, addr))
 			})
 		}
 	}
@@ -76,15 +73,15 @@ func (v *verifier) newFetch() *brokerFetch {
 	return &brokerFetch{req, map[partitionKey]*replica{}}
 }
 
-func (f *brokerFetch) send(ctx context.Context, client *peer.Client) {
-	resp, err := client.Call(ctx, f.request)
+func (f *brokerFetch) send(ctx context.Context, broker kmsg.Requestor) {
+	resp, err := f.request.RequestWith(ctx, broker)
 	if err != nil {
 		for _, r := range f.replicas {
 			r.err = err
 		}
 		return
 	}
-	for _, t := range resp.(*kmsg.FetchResponse).Topics {
+	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
 			if r := f.replicas[partitionKey{t.Topic, p.Partition}]; r != nil {
@@ -92,21 +89,5 @@ func (f *brokerFetch) send(ctx context.Context, client *peer.Client) {
 				r.logStart, r.highWatermark = p.LogStartOffset, p.HighWatermark
 			}
 		}
-	}
-}
-
-func (v *verifier) clientFor(addr string) *peer.Client {
-	if v.clients[addr] == nil {
-		v.clients[addr] = peer.New(peer.Config{
-			Addr: peer.FixedAddr(addr), Network: v.network, ClientID: "replica-verification", Idempotent: true,
-			MaxVersions: map[kmsg.Key]int16{kmsg.Fetch: fetchVersion},
-		})
-	}
-	return v.clients[addr]
-}
-
-func (v *verifier) closeClients() {
-	for _, client := range v.clients {
-		client.Close()
 	}
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/kalda/kalda/internal/peer"
 	"github.com/kalda/kalda/internal/security/javaregex"
 	"github.com/kalda/kalda/internal/tool/cli"
-	"github.com/kalda/kalda/internal/transport"
 )
 
 const (
@@ -39,8 +38,7 @@ type verifier struct {
 
 	admin       *kadm.Client
 	brokerAddrs map[int32]string // of the live brokers
-	network     transport.Network
-	clients     map[string]*peer.Client // by address
+	brokers     *peer.Pool[int32]
 	partitions  []*partition
 	differences int
 }
@@ -50,7 +48,7 @@ func (v *verifier) printTimestamped(line string) {
 }
 
 func (v *verifier) run(ctx context.Context) error {
-	defer v.closeClients()
+	defer v.brokers.Close()
 	v.retries.Out = v.env.Err
 	if err := v.selectPartitions(ctx); err != nil {
 		return err
@@ -89,9 +87,13 @@ func (v *verifier) hasUnverifiedRecords() bool {
 	return slices.ContainsFunc(v.partitions, func(p *partition) bool { return p.nextOffset < p.targetOffset })
 }
 
+func (v *verifier) fetchTimeout() time.Duration {
+	return progressTimeout + time.Duration(v.maxWaitMs)*time.Millisecond
+}
+
 // fetchAndCompare fetches from all replicas once, and compares the results.
 func (v *verifier) fetchAndCompare(ctx context.Context) (progress bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, progressTimeout+time.Duration(v.maxWaitMs)*time.Millisecond)
+	ctx, cancel := context.WithTimeout(ctx, v.fetchTimeout())
 	defer cancel()
 	if len(v.fetchFailuresByBroker()) > 0 { // Replicas may have moved, or a broker may have restarted.
 		if cluster, err := v.admin.Metadata(ctx); err == nil {
