@@ -14,6 +14,7 @@ import (
 	"github.com/kalda/kalda/internal/format/montag"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/kafka/peerlog"
+	"github.com/kalda/kalda/internal/peer/request"
 )
 
 // maxKeptPartitions bounds the request and the decoded response that a fetcher keeps for reuse.
@@ -148,7 +149,7 @@ func (f *fetcher) leaderOffset(fo *follower, timestamp int64) (batch.Offset, err
 	req.ReplicaID = int32(f.cfg.NodeID)
 	ctx, cancel := context.WithTimeout(f.ctx, f.cfg.Timeout)
 	defer cancel()
-	offset, err := peerlog.OffsetIn(f.client.Call(ctx, req))
+	offset, err := request.OffsetIn(f.client.Call(ctx, req))
 	if err == nil && offset < 0 {
 		return 0, errors.New("the leader's ListOffsets response has no offset")
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/kalda/kalda/internal/format/montag"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/kafka/peerlog"
+	"github.com/kalda/kalda/internal/peer/request"
 )
 
 // Before a cleaner removes a tombstone or a transaction marker, it asks the other replicas how far they have
@@ -112,7 +113,7 @@ func (r *replicaPoll) ask(id meta.NodeID, p *partition.Partition) (*listedOffset
 	montag.Set(&req.Topics[0].Partitions[0].UnknownTags, montag.CompactionProgress, nil)
 	ctx, cancel := context.WithTimeout(r.ctx, progressTimeout)
 	defer cancel()
-	return peerlog.AnswerIn(r.clients.Call(ctx, id, req))
+	return request.AnswerIn(r.clients.Call(ctx, id, req))
 }
 
 // compactedOffset returns the offset up to which replica id counts as compacted, given its response.

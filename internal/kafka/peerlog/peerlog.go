@@ -16,6 +16,7 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/peer"
+	"github.com/kalda/kalda/internal/peer/request"
 	"github.com/kalda/kalda/internal/transport"
 )
 
@@ -26,7 +27,6 @@ const (
 	// Older versions of Kalda refuse it, and serve DebugReplica that far if they know that the leader recovers.
 	FutureReplica = -3
 
-	fetchBytes  = 1 << 20
 	callTimeout = 30 * time.Second
 )
 
@@ -94,18 +94,15 @@ func (c *Clients) Call(ctx context.Context, id meta.NodeID, req kmsg.Request) (k
 	return resp, err
 }
 
+func asDebugReplica(p *partition.Partition, leaderEpoch int32) request.Replica {
+	return request.Replica{
+		Topic: p.Topic(), TopicID: p.ID(), Partition: p.Number(), LeaderEpoch: leaderEpoch, AskAs: DebugReplica,
+	}
+}
+
 // NewFetchRequest returns a fetch of one partition, as DebugReplica.
 func NewFetchRequest(p *partition.Partition, leaderEpoch int32, offset batch.Offset) *kmsg.FetchRequest {
-	part := kmsg.NewFetchRequestTopicPartition()
-	part.Partition, part.CurrentLeaderEpoch = p.Number(), leaderEpoch
-	part.FetchOffset, part.PartitionMaxBytes = int64(offset), fetchBytes
-	req := kmsg.NewPtrFetchRequest()
-	req.ReplicaID, req.ReplicaState.ID = DebugReplica, DebugReplica
-	req.MaxBytes, req.SessionEpoch = fetchBytes, -1
-	req.Topics = []kmsg.FetchRequestTopic{
-		{Topic: p.Topic(), TopicID: p.ID(), Partitions: []kmsg.FetchRequestTopicPartition{part}},
-	}
-	return req
+	return asDebugReplica(p, leaderEpoch).FetchRequest(offset, -1)
 }
 
 // Fetch sends a request of NewFetchRequest. The partition's error code is returned as an error.
@@ -135,41 +132,10 @@ func (c *Clients) Fetch(
 func (c *Clients) ListOffset(
 	ctx context.Context, id meta.NodeID, p *partition.Partition, epoch int32, timestamp int64,
 ) (batch.Offset, error) {
-	return OffsetIn(c.Call(ctx, id, NewListOffsetsRequest(p, epoch, timestamp)))
+	return request.OffsetIn(c.Call(ctx, id, NewListOffsetsRequest(p, epoch, timestamp)))
 }
 
 // NewListOffsetsRequest returns a request about one partition, as DebugReplica.
 func NewListOffsetsRequest(p *partition.Partition, epoch int32, timestamp int64) *kmsg.ListOffsetsRequest {
-	part := kmsg.NewListOffsetsRequestTopicPartition()
-	part.Partition, part.CurrentLeaderEpoch, part.Timestamp = p.Number(), epoch, timestamp
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.ReplicaID = DebugReplica
-	req.Topics = []kmsg.ListOffsetsRequestTopic{
-		{Topic: p.Topic(), Partitions: []kmsg.ListOffsetsRequestTopicPartition{part}},
-	}
-	return req
-}
-
-// AnswerIn takes the outcome of such a request, and returns the partition's answer.
-func AnswerIn(resp kmsg.Response, err error) (*kmsg.ListOffsetsResponseTopicPartition, error) {
-	if err != nil {
-		return nil, err
-	}
-	topics := resp.(*kmsg.ListOffsetsResponse).Topics
-	if len(topics) != 1 || len(topics[0].Partitions) != 1 {
-		return nil, errors.New("the ListOffsets response lacks the partition")
-	}
-	return &topics[0].Partitions[0], nil
-}
-
-// OffsetIn is like AnswerIn, but returns the answer's offset or its error code.
-func OffsetIn(resp kmsg.Response, err error) (batch.Offset, error) {
-	answer, err := AnswerIn(resp, err)
-	if err != nil {
-		return 0, err
-	}
-	if answer.ErrorCode != 0 {
-		return 0, kerr.Code(answer.ErrorCode)
-	}
-	return batch.Offset(answer.Offset), nil
+	return asDebugReplica(p, epoch).ListOffsetsRequest(timestamp)
 }

@@ -107,8 +107,8 @@ func (t *Tier) checkNoReplicaHas(r *replica, leaderEpoch int32, first batch.Offs
 			continue
 		}
 		client := t.replicaClient(r.id, id, leaderEpoch, peerlog.DebugReplica)
-		start, startErr := client.listOffset(t.ctx, partition.EarliestLocal)
-		end, endErr := client.listOffset(t.ctx, partition.Latest)
+		start, startErr := client.Offset(t.ctx, partition.EarliestLocal)
+		end, endErr := client.Offset(t.ctx, partition.Latest)
 		err := cmp.Or(startErr, endErr)
 		if err != nil || max(start, r.LogStart()) < min(first, end) {
 			return errors.Join(fmt.Errorf("neither this broker nor remote storage has the offsets before %d, but broker %d may have them. Make it the leader until it has copied them, or delete them with kafka-delete-records",

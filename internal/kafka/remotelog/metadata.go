@@ -13,6 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/tiering"
+	"github.com/kalda/kalda/internal/peer/request"
 )
 
 var errNoMetadataTopic = errors.New(tiering.MetadataTopic + " does not exist yet")
@@ -161,8 +162,8 @@ func (c *catalog) readToEnd(ctx context.Context, source metadataLog) error {
 		if again && string(batches[:batch.HeaderSize]) != string(c.lastRead) {
 			return kerr.OffsetOutOfRange
 		}
-		if err := c.applyBatches(batches); err != nil {
-			return err
+		if err := request.EachBatch(batches, c.applyBatch); err != nil {
+			return fmt.Errorf("offset %d: %w", c.next, err)
 		} else if !again && c.next == from {
 			return fmt.Errorf("the leader returned no complete batch at offset %d", from)
 		}
@@ -173,42 +174,20 @@ func (c *catalog) readToEnd(ctx context.Context, source metadataLog) error {
 	return nil
 }
 
-// applyBatches stops at a record that it does not understand. Skipping one could hide a deletion or a copy.
-func (c *catalog) applyBatches(batches []byte) error {
-	for {
-		v, rest, err := batch.Next(batches)
-		if errors.Is(err, batch.ErrShort) {
-			return nil
-		}
-		if err == nil {
-			err = batch.Verify(v)
-		}
-		if err == nil && v.LastOffset() >= c.next {
-			err = c.applyBatch(v)
-		}
-		if err != nil {
-			return fmt.Errorf("offset %d: %w", c.next, err)
-		}
-		batches = rest
-	}
-}
-
+// applyBatch fails at a record that it does not understand. Skipping one could hide a deletion or a copy.
 func (c *catalog) applyBatch(v batch.View) error {
-	records, err := v.Records(nil)
-	if err != nil {
-		return err
+	if v.LastOffset() < c.next {
+		return nil
 	}
-	defer records.Close()
 	var decoded []*tiering.Segment
-	for r := new(batch.Record); !v.Control() && records.Next(r); {
+	err := request.EachRecord(v, func(_ batch.Offset, r *batch.Record) error {
 		s, err := tiering.DecodeRecord(r.Value)
-		if err != nil {
-			return err
-		} else if s != nil {
+		if s != nil {
 			decoded = append(decoded, s)
 		}
-	}
-	if err := records.Err(); err != nil {
+		return err
+	})
+	if err != nil {
 		return err
 	}
 	c.mu.Lock()

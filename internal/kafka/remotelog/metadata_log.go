@@ -2,7 +2,6 @@ package remotelog
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -12,6 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/tiering"
 	"github.com/kalda/kalda/internal/kafka/partition"
+	"github.com/kalda/kalda/internal/peer/request"
 )
 
 // metadataLog is the leader of one partition of the metadata topic.
@@ -33,7 +33,7 @@ func (t *Tier) leaderOf(c *catalog) (metadataLog, error) {
 	}
 	if state.Leader != t.self {
 		id := tiering.Partition{Topic: tiering.MetadataTopic, TopicID: c.topic, Number: c.number}
-		return networkLog{t.replicaClient(id, state.Leader, state.LeaderEpoch, consumerID)}, nil
+		return networkLog{t.replicaClient(id, state.Leader, state.LeaderEpoch, request.Consumer)}, nil
 	}
 	p := t.cfg.Table().TopicByID(c.topic).Partition(c.number)
 	if p == nil || p.Offline() {
@@ -75,7 +75,7 @@ func (l localLog) read(_ context.Context, from batch.Offset) (data []byte, err e
 	if err := l.p.CheckComplete(from, from+1); err != nil {
 		return nil, l.result(l.p.ReportReadError(from, err))
 	}
-	s, err := l.p.Log().Read(from, l.p.HW(), fetchBytes, true)
+	s, err := l.p.Log().Read(from, l.p.HW(), request.FetchBytes, true)
 	if err == nil {
 		defer s.Release()
 		data, err = s.AppendTo(nil)
@@ -109,18 +109,16 @@ func (l localLog) append(ctx context.Context, data []byte) error {
 // does for this topic.
 type networkLog struct{ replicaClient }
 
-var errNoAnswer = errors.New("the response lacks the requested partition")
-
 func (l networkLog) start(ctx context.Context) (batch.Offset, error) {
-	return l.listOffset(ctx, partition.Earliest)
+	return l.Offset(ctx, partition.Earliest)
 }
 
 func (l networkLog) end(ctx context.Context) (batch.Offset, error) {
-	return l.listOffset(ctx, partition.Latest)
+	return l.Offset(ctx, partition.Latest)
 }
 
 func (l networkLog) read(ctx context.Context, from batch.Offset) ([]byte, error) {
-	answer, err := l.fetch(ctx, from, -1)
+	answer, err := l.Fetch(ctx, from, -1)
 	return answer.RecordBatches, err
 }
 
@@ -128,10 +126,10 @@ func (l networkLog) append(ctx context.Context, data []byte) error {
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis = -1, int32(callTimeout.Milliseconds()/2)
 	req.Topics = []kmsg.ProduceRequestTopic{{
-		Topic: l.partition.Topic, TopicID: l.partition.TopicID,
-		Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: l.partition.Number, Records: data}},
+		Topic: l.Topic, TopicID: l.TopicID,
+		Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: l.Partition, Records: data}},
 	}}
-	resp, err := l.broker.Request(ctx, req)
+	resp, err := l.Broker.Request(ctx, req)
 	if err != nil {
 		return err
 	}
@@ -140,5 +138,5 @@ func (l networkLog) append(ctx context.Context, data []byte) error {
 			return kerr.FromWire(answer.ErrorCode)
 		}
 	}
-	return errNoAnswer
+	return request.ErrNoPartition
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/throttle"
 	"github.com/kalda/kalda/internal/objectstore"
 	"github.com/kalda/kalda/internal/objectstore/storetest"
+	"github.com/kalda/kalda/internal/peer/request"
 )
 
 const aivenKey = "p/t-oUJRRhb9QnKqUkaFFA_LeA/0/00000000000000000000-emyfVnoaSvuvKiJdbRBt8A"
@@ -33,7 +34,7 @@ func fixture(t testing.TB, name string) []byte {
 // aivenSegment returns the segment of the fixtures, and a Tier that reads them.
 func aivenSegment(t testing.TB) (*tiering.Segment, *Tier, *storetest.Store) {
 	var c catalog
-	if err := c.applyBatches(fixture(t, "metadata.log")); err != nil {
+	if err := request.EachBatch(fixture(t, "metadata.log"), c.applyBatch); err != nil {
 		t.Fatal(err)
 	}
 	store := new(storetest.Store)

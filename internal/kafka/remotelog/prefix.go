@@ -13,11 +13,11 @@ func (t *Tier) PrefixOf(
 ) (batch.Offset, *seglog.RemotePrefix, error) {
 	r := t.replicaOf(p)
 	client := t.replicaClient(r.id, leader, leaderEpoch, int32(t.self))
-	localStart, err := client.listOffset(t.ctx, partition.EarliestLocal)
+	localStart, err := client.Offset(t.ctx, partition.EarliestLocal)
 	if err != nil {
 		return 0, nil, err
 	}
-	logStart, err := client.listOffset(t.ctx, partition.Earliest)
+	logStart, err := client.Offset(t.ctx, partition.Earliest)
 	if err != nil || logStart >= localStart {
 		return logStart, nil, err
 	}

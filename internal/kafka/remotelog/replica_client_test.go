@@ -29,7 +29,7 @@ func TestAFencedBrokerIsAskedAboutItsReplicaButNotAsALeader(t *testing.T) {
 		})
 		defer tier.Close()
 		askAs := func(id int32) error {
-			_, err := tier.replicaClient(tiering.Partition{}, 2, 0, id).listOffset(t.Context(), partition.Latest)
+			_, err := tier.replicaClient(tiering.Partition{}, 2, 0, id).Offset(t.Context(), partition.Latest)
 			return err
 		}
 		if err := askAs(node.NodeID); !errors.Is(err, peer.ErrFenced) {

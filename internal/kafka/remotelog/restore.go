@@ -44,17 +44,17 @@ func (t *Tier) restore(r *replica, leaderEpoch int32, source meta.NodeID) error 
 		askAs = peerlog.DebugReplica
 	}
 	client := t.replicaClient(r.id, source, leaderEpoch, askAs)
-	localStart, err := client.listOffset(t.ctx, partition.EarliestLocal)
+	localStart, err := client.Offset(t.ctx, partition.EarliestLocal)
 	if err != nil {
 		return err
 	}
-	logStart, err := client.listOffset(t.ctx, partition.Earliest)
+	logStart, err := client.Offset(t.ctx, partition.Earliest)
 	if err != nil || logStart >= localStart || r.LEO() >= localStart { // The replica can simply fetch again.
 		return err
 	}
 	from := localStart
 	if t.settings.Load().startAtLastTiered && role.Following && r.LEO() == r.LocalStart() {
-		if pending, err := client.listOffset(t.ctx, partition.EarliestPendingUpload); err == nil {
+		if pending, err := client.Offset(t.ctx, partition.EarliestPendingUpload); err == nil {
 			from = max(from, pending)
 		}
 	}
@@ -119,7 +119,7 @@ func (t *Tier) findRestorePoint(r *replica, client replicaClient, from batch.Off
 			return s, err
 		}
 	}
-	if client.replicaID == peerlog.DebugReplica {
+	if client.AskAs == peerlog.DebugReplica {
 		if s, err := findContinuation(t.ctx, client, candidates); s != nil || err != nil {
 			return s, err
 		}
@@ -130,7 +130,7 @@ func (t *Tier) findRestorePoint(r *replica, client replicaClient, from batch.Off
 // findContinuation returns a segment that agrees with a source up to the source's end, or nil. Such a source
 // has lost its tail, and the segment has committed records that follow.
 func findContinuation(ctx context.Context, source replicaClient, of []*tier.Segment) (*tier.Segment, error) {
-	end, err := source.listOffset(ctx, partition.Latest)
+	end, err := source.Offset(ctx, partition.Latest)
 	if err != nil {
 		return nil, err
 	}

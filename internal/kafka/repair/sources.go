@@ -17,6 +17,7 @@ import (
 	"github.com/kalda/kalda/internal/format/logdir"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/kafka/peerlog"
+	"github.com/kalda/kalda/internal/peer/request"
 )
 
 // sources asks the other replicas of a partition for records, in one leader epoch.
@@ -53,7 +54,7 @@ func (s *sources) refresh(ctx context.Context) {
 	}
 	req := peerlog.NewListOffsetsRequest(s.p, s.state.LeaderEpoch, partition.Latest)
 	req.ReplicaID = int32(s.self)
-	if end, err := peerlog.OffsetIn(s.clients.Call(ctx, s.state.Leader, req)); err == nil {
+	if end, err := request.OffsetIn(s.clients.Call(ctx, s.state.Leader, req)); err == nil {
 		s.leaderEnd = &leaderEnd{end, s.state.LeaderEpoch}
 	}
 }

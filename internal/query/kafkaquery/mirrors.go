@@ -12,6 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
+	"github.com/kalda/kalda/internal/peer/request"
 )
 
 const (
@@ -97,22 +98,8 @@ func (s *statusSearch) run(ctx context.Context) error {
 }
 
 func (s *statusSearch) offset(ctx context.Context, timestamp int64) (int64, error) {
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.Topics = []kmsg.ListOffsetsRequestTopic{{
-		Topic: statusPartition.Topic,
-		Partitions: []kmsg.ListOffsetsRequestTopicPartition{
-			{Partition: statusPartition.Index, Timestamp: timestamp, CurrentLeaderEpoch: -1},
-		},
-	}}
-	resp, err := req.RequestWith(ctx, s.leader)
-	switch {
-	case err != nil:
-		return 0, err
-	case len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1:
-		return 0, errNoPartition
-	}
-	answer := resp.Topics[0].Partitions[0]
-	return answer.Offset, kerr.FromWire(answer.ErrorCode)
+	offset, err := request.Leader(s.leader, statusPartition.Topic, statusPartition.Index).Offset(ctx, timestamp)
+	return int64(offset), err
 }
 
 // statusRecord is a record of the status partition.

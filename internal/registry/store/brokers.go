@@ -33,11 +33,9 @@ func newPool(cfg *Config) *peer.Pool[meta.NodeID] {
 	}
 }
 
-// explain converts a broker's error code, and makes it permanent if trying again cannot help.
-func explain(code int16) error {
-	switch err := kerr.Code(code); err {
-	case kerr.None:
-		return nil
+// explain makes a broker's error code permanent if trying again cannot help.
+func explain(err error) error {
+	switch code, _ := errors.AsType[kerr.Code](err); code {
 	case kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed:
 		return subjects.StoreError.Errorf("%v: the brokers' own principal needs Read and Write on _schemas, and Describe on the group in kalda.schema.registry.foreign.group.id", err)
 	case kerr.InvalidRequiredAcks:

@@ -9,8 +9,8 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/batch"
-	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/schemalog"
+	"github.com/kalda/kalda/internal/peer/request"
 )
 
 // searchTimeout bounds a search through the cluster's topics.
@@ -50,68 +50,23 @@ type Visitor func(offset int64, r schemalog.Record) bool
 var errScanEnded = errors.New("the visitor has ended the scan")
 
 // Scan reads a topic's first partition to its present end. The leader may be Apache's.
-func Scan(ctx context.Context, leader kmsg.Requestor, topic string, visit Visitor) error {
-	p := topicPartition{topic: topic}
-	next, err := offsetAt(ctx, leader, p, earliest)
+func Scan(ctx context.Context, broker kmsg.Requestor, topic string, visit Visitor) error {
+	leader := request.Leader(broker, topic, 0)
+	next, err := leader.Offset(ctx, request.Earliest)
 	if err != nil {
 		return err
 	}
-	end, err := offsetAt(ctx, leader, p, latest)
+	end, err := leader.Offset(ctx, request.Latest)
 	for err == nil && next < end {
-		next, err = scanFrom(ctx, leader, p, next, visit)
+		next, err = leader.Read(ctx, next, func(offset batch.Offset, r *batch.Record) error {
+			if !visit(int64(offset), schemalog.Record{Key: r.Key, Value: r.Value}) {
+				return errScanEnded
+			}
+			return nil
+		})
 	}
 	if errors.Is(err, errScanEnded) {
 		return nil
 	}
 	return err
-}
-
-type topicPartition struct {
-	topic string
-	index int32
-}
-
-func offsetAt(ctx context.Context, leader kmsg.Requestor, p topicPartition, timestamp int64) (int64, error) {
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.Topics = []kmsg.ListOffsetsRequestTopic{{
-		Topic: p.topic,
-		Partitions: []kmsg.ListOffsetsRequestTopicPartition{
-			{Partition: p.index, CurrentLeaderEpoch: -1, Timestamp: timestamp},
-		},
-	}}
-	resp, err := req.RequestWith(ctx, leader)
-	if err != nil {
-		return 0, err
-	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return 0, errMalformed
-	}
-	answer := resp.Topics[0].Partitions[0]
-	if answer.ErrorCode != 0 {
-		return 0, kerr.Code(answer.ErrorCode)
-	}
-	return answer.Offset, nil
-}
-
-// scanFrom visits the records of one fetch, and returns the offset after them.
-func scanFrom(
-	ctx context.Context, leader kmsg.Requestor, p topicPartition, offset int64, visit Visitor,
-) (next int64, err error) {
-	from := kmsg.NewFetchRequestTopicPartition()
-	from.Partition, from.FetchOffset, from.PartitionMaxBytes = p.index, offset, fetchBytes
-	answer, err := fetchPartition(ctx, leader, p.topic, from)
-	if err != nil {
-		return 0, err
-	}
-	if answer.ErrorCode != 0 {
-		return 0, kerr.Code(answer.ErrorCode)
-	}
-	err = eachBatch(answer.RecordBatches, func(v batch.View) error {
-		next = int64(v.LastOffset()) + 1
-		return eachRecord(v, visit)
-	})
-	if err == nil && next <= offset {
-		err = errNoRecords
-	}
-	return next, err
 }

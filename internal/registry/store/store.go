@@ -16,6 +16,7 @@ import (
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/subjects"
+	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/peer"
 	"github.com/kalda/kalda/internal/transport"
@@ -50,9 +51,9 @@ type Config struct {
 type Snapshot struct {
 	*subjects.State
 	topicID     meta.UUID
-	next        int64 // the first offset that is not applied
-	lastEpoch   int32 // of the last applied batch, or -1
-	leaderEpoch int32 // of the leader whose log is known to continue this one, or -1
+	next        batch.Offset // the first offset that is not applied
+	lastEpoch   batch.Epoch  // of the last applied batch, or -1
+	leaderEpoch int32        // of the leader whose log is known to continue this one, or -1
 }
 
 // Store is safe for concurrent use.

@@ -5,9 +5,8 @@ import (
 	"encoding/binary"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/kalda/kalda/internal/format/schemalog"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/peer/request"
 )
 
 // sampledOffsets is how far before a partition's end its sample begins. The last offsets may hold markers.
@@ -29,10 +28,10 @@ func (s *Store) FindUsedID(ctx context.Context) int32 {
 			if leader < 0 {
 				continue
 			}
-			from := topicPartition{topic.Name, int32(i)}
-			_ = scanNewest(ctx, s.writes.Broker(leader), from, func(_ int64, r schemalog.Record) bool {
+			from := request.Leader(s.writes.Broker(leader), topic.Name, int32(i))
+			_ = scanNewest(ctx, from, func(_ batch.Offset, r *batch.Record) error {
 				id, sampled = max(id, carriedID(r.Key), carriedID(r.Value)), true
-				return true
+				return nil
 			})
 		}
 		if id > 0 {
@@ -44,16 +43,16 @@ func (s *Store) FindUsedID(ctx context.Context) int32 {
 	return 0
 }
 
-func scanNewest(ctx context.Context, leader kmsg.Requestor, p topicPartition, visit Visitor) error {
-	end, err := offsetAt(ctx, leader, p, latest)
+func scanNewest(ctx context.Context, leader request.Replica, visit request.Visitor) error {
+	end, err := leader.Offset(ctx, request.Latest)
 	if err != nil || end == 0 {
 		return err
 	}
-	start, err := offsetAt(ctx, leader, p, earliest)
+	start, err := leader.Offset(ctx, request.Earliest)
 	if err != nil || start >= end {
 		return err
 	}
-	_, err = scanFrom(ctx, leader, p, max(start, end-sampledOffsets), visit)
+	_, err = leader.Read(ctx, max(start, end-sampledOffsets), visit)
 	return err
 }
 

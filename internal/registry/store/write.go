@@ -97,7 +97,7 @@ func (s *Store) append(ctx context.Context, after *Snapshot, records []schemalog
 		return err
 	}
 	sent := kmsg.ProduceRequestTopicPartition{Records: encoded}
-	mirrortag.Condition{End: after.next, LeaderEpoch: int64(after.leaderEpoch)}.Set(&sent.UnknownTags)
+	mirrortag.Condition{End: int64(after.next), LeaderEpoch: int64(after.leaderEpoch)}.Set(&sent.UnknownTags)
 	req := &kmsg.ProduceRequest{
 		Acks: mirrortag.Acks, TimeoutMillis: int32(callTimeout.Milliseconds()),
 		Topics: []kmsg.ProduceRequestTopic{
@@ -119,7 +119,7 @@ func (s *Store) append(ctx context.Context, after *Snapshot, records []schemalog
 	case code == kerr.PolicyViolation && answer.ErrorMessage != nil: // _schemas is a mirror.
 		return subjects.NotPermitted.Errorf("%s", *answer.ErrorMessage)
 	}
-	return explain(answer.ErrorCode)
+	return explain(kerr.FromWire(answer.ErrorCode))
 }
 
 func encodeBatch(records []schemalog.Record) ([]byte, error) {
@@ -170,7 +170,7 @@ func (s *Store) foreignMembers(ctx context.Context) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	if err := explain(found.ErrorCode); err != nil {
+	if err := explain(kerr.FromWire(found.ErrorCode)); err != nil {
 		return 0, err
 	}
 	describe := &kmsg.DescribeGroupsRequest{Groups: []string{s.cfg.ForeignGroup}}
@@ -181,5 +181,5 @@ func (s *Store) foreignMembers(ctx context.Context) (int, error) {
 	if len(resp.Groups) != 1 {
 		return 0, errMalformed
 	}
-	return len(resp.Groups[0].Members), explain(resp.Groups[0].ErrorCode)
+	return len(resp.Groups[0].Members), explain(kerr.FromWire(resp.Groups[0].ErrorCode))
 }

@@ -14,15 +14,16 @@ import (
 
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/batch"
+	codes "github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
 	"github.com/kalda/kalda/internal/format/nullable"
+	"github.com/kalda/kalda/internal/peer/request"
 	"github.com/kalda/kalda/internal/transfer/source"
 )
 
 const (
 	// journalBatchBytes ends a batch. With one more record of the largest size, it still fits into a segment.
 	journalBatchBytes = 256 << 10
-	journalFetchBytes = 1 << 20
 	journalReplicas   = 3
 	brokerTimeoutMs   = 10_000
 )
@@ -157,47 +158,16 @@ func (j *journal) refresh(ctx context.Context) error {
 func (j *journal) readMore(ctx context.Context, layout journalLayout, partition int32) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, j.next[partition], journalFetchBytes
-	req := kmsg.NewPtrFetchRequest()
-	req.Topics = []kmsg.FetchRequestTopic{
-		{Topic: j.topic, TopicID: layout.id, Partitions: []kmsg.FetchRequestTopicPartition{p}},
+	leader := request.Leader(layout.leaders[partition], j.topic, partition)
+	leader.TopicID = layout.id
+	next, err := leader.Read(ctx, batch.Offset(j.next[partition]), func(_ batch.Offset, r *batch.Record) error {
+		return j.apply(partition, r)
+	})
+	j.next[partition] = int64(next)
+	if code, ok := errors.AsType[codes.Code](err); ok {
+		return j.errorFor(int16(code), nil)
 	}
-	resp, err := req.RequestWith(ctx, layout.leaders[partition])
-	if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return cmp.Or(err, errOddResponse)
-	}
-	answer := resp.Topics[0].Partitions[0]
-	batches, damage := mirror.VerifyFetched(answer.RecordBatches)
-	for len(batches) > 0 {
-		v, rest, err := batch.Next(batches)
-		if err == nil {
-			err = j.applyBatch(partition, v)
-		}
-		if err != nil {
-			return err
-		}
-		j.next[partition], batches = int64(v.LastOffset())+1, rest
-	}
-	if j.next[partition] <= p.FetchOffset {
-		return cmp.Or(j.errorFor(answer.ErrorCode, nil), damage, errOddResponse)
-	}
-	return nil
-}
-
-func (j *journal) applyBatch(partition int32, v batch.View) error {
-	records, err := v.Records(&batch.Decompressor{})
-	if err != nil {
-		return err
-	}
-	defer records.Close()
-	var r batch.Record
-	for records.Next(&r) {
-		if err := j.apply(partition, &r); err != nil {
-			return err
-		}
-	}
-	return records.Err()
+	return err
 }
 
 // write appends records in their order, and returns once they are committed. The lookups show them after the
