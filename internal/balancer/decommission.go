@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/balance"
+	"github.com/kalda/kalda/internal/peer/request"
 )
 
 // BlockedError ends a removal that has moved all it can.
@@ -76,7 +77,7 @@ func (v *View) checkEnoughRemain(ids []int32) error {
 // look empty.
 func (b *Balancer) checkAllTopicsAreVisible(ctx context.Context) error {
 	random := rand.Text()
-	req := metadataRequest(append(slices.Collect(maps.Keys(b.unlisted)), random))
+	req := request.Metadata(append(slices.Collect(maps.Keys(b.unlisted)), random)...)
 	resp, err := ask[*kmsg.MetadataResponse](ctx, b, b.reader, req)
 	if err != nil {
 		return err

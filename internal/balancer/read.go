@@ -19,6 +19,7 @@ import (
 	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/core/balance"
 	"github.com/kalda/kalda/internal/format/nullable"
+	"github.com/kalda/kalda/internal/peer/request"
 )
 
 const (
@@ -105,9 +106,7 @@ func (b *Balancer) readPartitions(ctx context.Context, topics []string) ([]balan
 // readBrokers lists the brokers, asks the running ones about themselves, and picks the reader and the
 // controller among those that answer.
 func (b *Balancer) readBrokers(ctx context.Context, v *View) ([]brokerReport, error) {
-	req := kmsg.NewPtrDescribeClusterRequest()
-	req.IncludeFencedBrokers = true
-	resp, err := ask[*kmsg.DescribeClusterResponse](ctx, b, b.reader, req)
+	resp, err := ask[*kmsg.DescribeClusterResponse](ctx, b, b.reader, request.AllBrokers())
 	if err == nil {
 		err = codeError("list the brokers", resp.ErrorCode, resp.ErrorMessage)
 	}
@@ -205,9 +204,8 @@ func (b *Balancer) chooseBrokers(answering []int32, controller int32) error {
 // readBrokerConfigs adds to a report what the broker's configuration says.
 func (b *Balancer) readBrokerConfigs(ctx context.Context, r *brokerReport) error {
 	keys := []string{balance.LeaderSide.RateKey(), balance.FollowerSide.RateKey(), uncleanKey, decommissionedKey}
-	req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(r.ID)), ConfigNames: keys},
-	}, IncludeSynonyms: true}
+	req := request.Configs(kmsg.ConfigResourceTypeBroker, []string{strconv.Itoa(int(r.ID))}, keys...)
+	req.IncludeSynonyms = true
 	configs, err := ask[*kmsg.DescribeConfigsResponse](ctx, b, r.ID, req)
 	if err != nil {
 		return err
@@ -332,17 +330,8 @@ func (b *Balancer) readReassignments(ctx context.Context, into map[balance.Parti
 	return codeError("list the reassignments", resp.ErrorCode, resp.ErrorMessage)
 }
 
-// metadataRequest asks for the topics, or with none for all. It creates no topic.
-func metadataRequest(topics []string) *kmsg.MetadataRequest {
-	req := &kmsg.MetadataRequest{}
-	for _, name := range topics {
-		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
-	}
-	return req
-}
-
 func (b *Balancer) readMetadata(ctx context.Context, topics []string) (parts []balance.Partition, err error) {
-	resp, err := ask[*kmsg.MetadataResponse](ctx, b, b.reader, metadataRequest(topics))
+	resp, err := ask[*kmsg.MetadataResponse](ctx, b, b.reader, request.Metadata(topics...))
 	if err != nil {
 		return nil, err
 	}
@@ -400,16 +389,14 @@ func (b *Balancer) readTopicConfigs(ctx context.Context, v *View, uncleanDefault
 	const minISRKey = "min.insync.replicas"
 	unclean, minISR := map[string]bool{}, map[string]int{}
 	keys := []string{balance.LeaderSide.ReplicasKey(), balance.FollowerSide.ReplicasKey(), uncleanKey, minISRKey}
-	var topics []kmsg.DescribeConfigsRequestResource
+	var topics []string
 	for i, p := range v.Partitions {
 		if i == 0 || v.Partitions[i-1].ID.Topic != p.ID.Topic {
-			topics = append(topics, kmsg.DescribeConfigsRequestResource{
-				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: p.ID.Topic, ConfigNames: keys,
-			})
+			topics = append(topics, p.ID.Topic)
 		}
 	}
 	for batch := range slices.Chunk(topics, 1000) {
-		req := &kmsg.DescribeConfigsRequest{Resources: batch}
+		req := request.Configs(kmsg.ConfigResourceTypeTopic, batch, keys...)
 		resp, err := ask[*kmsg.DescribeConfigsResponse](ctx, b, b.reader, req)
 		if err != nil {
 			return err

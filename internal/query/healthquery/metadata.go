@@ -15,6 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/nullable"
+	"github.com/kalda/kalda/internal/peer/request"
 )
 
 // Describe asks a broker for what a node reads from its metadata image: the brokers and the topics. Like any
@@ -82,9 +83,7 @@ func topicOf(t *kmsg.MetadataResponseTopic) health.Topic {
 }
 
 func addFencedBrokers(ctx context.Context, server kmsg.Requestor, c *health.Cluster) error {
-	req := kmsg.NewPtrDescribeClusterRequest()
-	req.IncludeFencedBrokers = true
-	resp, err := req.RequestWith(ctx, server)
+	resp, err := request.AllBrokers().RequestWith(ctx, server)
 	if err != nil {
 		return err
 	}
@@ -138,12 +137,7 @@ func Settings(
 ) (byName map[string][]Setting, refusal error) {
 	byName = map[string][]Setting{}
 	for chunk := range slices.Chunk(names, maxResources) {
-		req := kmsg.NewPtrDescribeConfigsRequest()
-		for _, name := range chunk {
-			req.Resources = append(req.Resources,
-				kmsg.DescribeConfigsRequestResource{ResourceType: kind, ResourceName: name, ConfigNames: keys})
-		}
-		resp, err := req.RequestWith(ctx, server)
+		resp, err := request.Configs(kind, chunk, keys...).RequestWith(ctx, server)
 		if err != nil {
 			return byName, err
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/canstop"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/peer/request"
 	"github.com/kalda/kalda/internal/query/healthquery"
 )
 
@@ -74,15 +75,6 @@ func (s *survey) observeBroker(ctx context.Context, id int32) (*canstop.Broker, 
 	return b, nil
 }
 
-// metadataOf asks for some topics, without creating them.
-func metadataOf(ctx context.Context, broker kmsg.Requestor, topics []string) (*kmsg.MetadataResponse, error) {
-	req := new(kmsg.MetadataRequest)
-	for _, name := range topics {
-		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
-	}
-	return req.RequestWith(ctx, broker)
-}
-
 func deniesTopic(md *kmsg.MetadataResponse) bool {
 	return slices.ContainsFunc(md.Topics, func(t kmsg.MetadataResponseTopic) bool {
 		return kerr.Code(t.ErrorCode) == kerr.TopicAuthorizationFailed
@@ -112,7 +104,7 @@ func hasHiddenTopics(ctx context.Context, broker kmsg.Requestor, md *kmsg.Metada
 	if len(unlisted) == 0 {
 		return false, kerr.FromWire(logs.ErrorCode)
 	}
-	byName, err := metadataOf(ctx, broker, unlisted) // They may only have been deleted.
+	byName, err := request.Metadata(unlisted...).RequestWith(ctx, broker) // They may only have been deleted.
 	if err != nil {
 		return false, err
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/peer"
+	"github.com/kalda/kalda/internal/peer/request"
 	"github.com/kalda/kalda/internal/query/healthquery"
 	"github.com/kalda/kalda/internal/transport"
 )
@@ -95,7 +96,7 @@ func (c Cluster) askThrough(ctx context.Context, addr string, node int32) (v can
 	bootstrap := healthquery.NewLinks(c.Network, "", callTimeout)
 	defer bootstrap.Close()
 	server := bootstrap.To(meta.NoNode, addr)
-	md, err := metadataOf(ctx, server, []string{rand.Text()})
+	md, err := request.Metadata(rand.Text()).RequestWith(ctx, server)
 	if err != nil {
 		return v, err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/nullable"
+	"github.com/kalda/kalda/internal/peer/request"
 )
 
 // Cluster describes the destination.
@@ -75,9 +76,7 @@ func (w *Writer) askEachBroker(ctx context.Context, ask func(kmsg.Requestor) err
 
 // countBrokers includes the brokers that are down, so that a restart does not cost new topics a replica.
 func (w *Writer) countBrokers(ctx context.Context) (int, error) {
-	req := kmsg.NewPtrDescribeClusterRequest()
-	req.IncludeFencedBrokers = true
-	resp, err := call[*kmsg.DescribeClusterResponse](ctx, w.client, req)
+	resp, err := call[*kmsg.DescribeClusterResponse](ctx, w.client, request.AllBrokers())
 	if err != nil {
 		return 0, err
 	}
@@ -95,12 +94,11 @@ type layout struct {
 // fetchLayouts reads and caches the metadata of the named topics, or of all if there are no names. The result
 // has an entry for each name.
 func (w *Writer) fetchLayouts(ctx context.Context, names []string) (map[string]*layout, error) {
-	req, found := &kmsg.MetadataRequest{}, map[string]*layout{}
+	found := map[string]*layout{}
 	for _, name := range names {
-		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 		found[name] = &layout{err: errNoAnswer}
 	}
-	resp, err := call[*kmsg.MetadataResponse](ctx, w.client, req)
+	resp, err := call[*kmsg.MetadataResponse](ctx, w.client, request.Metadata(names...))
 	if err != nil {
 		return nil, err
 	}

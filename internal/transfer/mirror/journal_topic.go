@@ -51,8 +51,7 @@ func (j *journal) errorFor(code int16, message *string) error {
 func (j *journal) locate(ctx context.Context) (journalLayout, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(j.topic)}}}
-	resp, err := req.RequestWith(ctx, j.client)
+	resp, err := request.Metadata(j.topic).RequestWith(ctx, j.client)
 	if err != nil || len(resp.Topics) != 1 {
 		return journalLayout{}, cmp.Or(err, errOddResponse)
 	}
@@ -82,9 +81,7 @@ func (j *journal) create(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	describe := kmsg.NewPtrDescribeClusterRequest()
-	describe.IncludeFencedBrokers = true
-	cluster, err := describe.RequestWith(ctx, j.client)
+	cluster, err := request.AllBrokers().RequestWith(ctx, j.client)
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/peer/request"
 )
 
 // metadata is one broker's view of the cluster.
@@ -30,11 +31,7 @@ type leader struct{ id, epoch int32 }
 func loadMetadata(ctx context.Context, client kmsg.Requestor, topics []string) (*metadata, error) {
 	topics = slices.Compact(slices.Sorted(slices.Values(topics)))
 	resp, err := askAnyBroker(ctx, func(ctx context.Context) (*kmsg.MetadataResponse, error) {
-		req := &kmsg.MetadataRequest{AllowAutoTopicCreation: false}
-		for _, topic := range topics {
-			req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
-		}
-		return req.RequestWith(ctx, client)
+		return request.Metadata(topics...).RequestWith(ctx, client)
 	})
 	if err == nil && len(resp.Brokers) == 0 {
 		err = kerr.BrokerNotAvailable // The broker has not heard from its controller, and knows no topics either.
