@@ -1,18 +1,13 @@
 package zookeeper
 
 import (
-	"bufio"
-	"bytes"
-	"encoding/binary"
 	"errors"
-	"io"
 	"math/rand/v2"
-	"net"
-	"slices"
 	"testing"
 	"time"
 
 	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/testing/zkwire"
 	"github.com/kalda/kalda/test/suite"
 )
 
@@ -25,9 +20,8 @@ type Client struct {
 	IOTimeout time.Duration
 	Hello     jute.ConnectRequest
 
-	conn           net.Conn // nil: the next call connects to any server
-	in             *bufio.Reader
-	frame, out     []byte
+	conn           *zkwire.Conn // nil: the next call connects to any server
+	out            []byte
 	Sent, Received int32 // xids
 
 	zxid  jute.Zxid // the highest in any reply
@@ -53,29 +47,23 @@ func NewClient(t testing.TB, e Ensemble, sessionTimeout time.Duration) *Client {
 func (c *Client) Disconnect() {
 	if c.conn != nil {
 		_ = c.conn.Close()
-		c.conn, c.in, c.out, c.frame = nil, nil, nil, nil
+		c.conn, c.out = nil, nil
 	}
 }
 
 // Reconnect resumes the session on a random server, with its watch.
 func (c *Client) Reconnect() (err error) {
 	c.Disconnect()
-	if c.conn, err = net.Dial("tcp", c.addrs[rand.IntN(len(c.addrs))]); err != nil {
-		return err
-	}
-	c.in, c.Received, c.Hello.LastZxidSeen = bufio.NewReaderSize(c.conn, 64<<10), c.Sent, c.zxid
-	c.out = jute.AppendBuffer(nil, c.Hello.Append(nil))
-	d, err := c.readFrame()
-	if err != nil {
-		return err
-	}
+	c.out, c.Received, c.Hello.LastZxidSeen = nil, c.Sent, c.zxid
 	var r jute.ConnectResponse
-	r.Decode(d)
+	if c.conn, r, err = zkwire.Connect(c.addrs[rand.IntN(len(c.addrs))], &c.Hello, c.IOTimeout); err != nil {
+		return err
+	}
 	if r.Timeout <= 0 {
 		c.Disconnect()
 		return errExpired
 	}
-	c.Hello.SessionID, c.Hello.Password = r.SessionID, bytes.Clone(r.Password)
+	c.Hello.SessionID, c.Hello.Password = r.SessionID, r.Password
 	if c.watch != "" {
 		_, err = c.Call(jute.OpSetWatches, &jute.SetWatches{RelativeZxid: c.zxid, Data: []string{c.watch}}, nil)
 	}
@@ -85,31 +73,20 @@ func (c *Client) Reconnect() (err error) {
 // Send queues a request. It goes out when receive has to wait.
 func (c *Client) Send(op jute.OpCode, body jute.Record) {
 	c.Sent++
-	at := len(c.out)
-	c.out = (&jute.RequestHeader{Xid: c.Sent, Type: op}).Append(append(c.out, 0, 0, 0, 0))
-	if body != nil {
-		c.out = body.Append(c.out)
-	}
-	binary.BigEndian.PutUint32(c.out[at:], uint32(len(c.out)-at-4))
+	c.out = zkwire.AppendRequest(c.out, c.Sent, op, body)
 }
 
 func (c *Client) readFrame() (*jute.Decoder, error) {
-	if c.in.Buffered() == 0 && len(c.out) > 0 {
-		_ = c.conn.SetDeadline(time.Now().Add(c.IOTimeout))
-		_, _ = c.conn.Write(c.out) // If this fails, so does the read.
+	if !c.conn.HasUnread() && len(c.out) > 0 {
+		c.conn.Send(c.out, c.IOTimeout)
 		c.out = c.out[:0]
 	}
-	head, err := c.in.Peek(4)
-	if err == nil {
-		n := 4 + int(binary.BigEndian.Uint32(head))
-		c.frame = slices.Grow(c.frame[:0], n)[:n]
-		_, err = io.ReadFull(c.in, c.frame)
-	}
+	frame, err := c.conn.Receive()
 	if err != nil {
 		c.Disconnect()
 		return nil, err
 	}
-	return jute.NewDecoder(c.frame[4:], 0), nil
+	return jute.NewDecoder(frame, 0), nil
 }
 
 // Receive reads the next reply. After an error, the outcome of the request is unknown.

@@ -1,17 +1,16 @@
 package zkdiff
 
 import (
-	"bufio"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/testing/zkwire"
 )
 
 // server is one of the servers that are compared.
@@ -24,8 +23,7 @@ type server struct {
 // client is a connection with a session.
 type client struct {
 	s        *server
-	nc       net.Conn
-	in       *bufio.Reader
+	conn     *zkwire.Conn
 	session  jute.SessionID
 	password []byte
 }
@@ -34,42 +32,18 @@ const patience = 20 * time.Second
 
 // connect opens a new session, or resumes that of an old client.
 func (s *server) connect(old *client) (*client, error) {
-	nc, err := net.DialTimeout("tcp", s.addr, patience)
-	if err != nil {
-		return nil, err
-	}
-	c := &client{s: s, nc: nc, in: bufio.NewReader(nc), password: make([]byte, 16)}
-	r := jute.ConnectRequest{Timeout: 600_000, Password: c.password, HasReadOnly: true}
+	hello := jute.ConnectRequest{Timeout: 600_000, Password: make([]byte, 16), HasReadOnly: true}
 	if old != nil {
-		r.SessionID, r.Password = old.session, old.password
+		hello.SessionID, hello.Password = old.session, old.password
 	}
-	c.send(r.Append(nil))
-	b, err := c.frame()
+	conn, response, err := zkwire.Connect(s.addr, &hello, patience)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("%s: handshake: %w", s.addr, err), nc.Close())
-	}
-	var a jute.ConnectResponse
-	a.Decode(jute.NewDecoder(b, 0))
-	c.session, c.password = a.SessionID, a.Password
-	if old == nil {
-		s.sessions = append(s.sessions, a.SessionID)
-	}
-	return c, nil
-}
-
-func (c *client) send(b []byte) {
-	_ = c.nc.SetDeadline(time.Now().Add(patience))
-	_, _ = c.nc.Write(append(jute.AppendInt(nil, int32(len(b))), b...)) // If this fails, so does the next read.
-}
-
-func (c *client) frame() ([]byte, error) {
-	var n [4]byte
-	if _, err := io.ReadFull(c.in, n[:]); err != nil {
 		return nil, err
 	}
-	b := make([]byte, binary.BigEndian.Uint32(n[:]))
-	_, err := io.ReadFull(c.in, b)
-	return b, err
+	if old == nil {
+		s.sessions = append(s.sessions, response.SessionID)
+	}
+	return &client{s: s, conn: conn, session: response.SessionID, password: response.Password}, nil
 }
 
 // readUntilPing returns everything that arrives before the answer to a ping, or before the server closes the
@@ -77,10 +51,10 @@ func (c *client) frame() ([]byte, error) {
 // answered.
 func (c *client) readUntilPing(ops map[int32]jute.OpCode, leaves bool) (out []string, open bool) {
 	if !leaves {
-		c.send((&jute.RequestHeader{Xid: jute.XidPing, Type: jute.OpPing}).Append(nil))
+		c.conn.Send(zkwire.AppendRequest(nil, jute.XidPing, jute.OpPing, nil), patience)
 	}
 	for {
-		b, err := c.frame()
+		b, err := c.conn.Receive()
 		if e := net.Error(nil); errors.As(err, &e) && e.Timeout() {
 			return append(out, "silence"), false
 		}

@@ -42,7 +42,7 @@ func (u *run) end() {
 	for _, at := range u.clients {
 		for _, c := range at {
 			if c != nil {
-				_ = c.nc.Close()
+				_ = c.conn.Close()
 			}
 		}
 	}
@@ -97,7 +97,7 @@ func (u *run) connect(i int, back bool) error {
 	for k, s := range u.servers {
 		old := u.clients[i][k]
 		if old != nil {
-			_ = old.nc.Close()
+			_ = old.conn.Close()
 		}
 		if !back {
 			old = nil
@@ -144,7 +144,7 @@ func (u *run) step() ([][]string, error) {
 	}
 	for _, c := range u.clients[who] {
 		for _, b := range frames {
-			c.send(b)
+			c.conn.Send(b, patience)
 		}
 	}
 	return u.receiveAll(who, ops)
@@ -164,7 +164,7 @@ func (u *run) frame(who int, op jute.OpCode, body jute.Record) []byte {
 		text += fmt.Sprintf(", cut to %d bytes", len(b))
 	}
 	u.remember(who, text)
-	return b
+	return jute.AppendBuffer(nil, b)
 }
 
 func shown(body jute.Record) string {

@@ -10,6 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/testing/explorer/search"
+	"github.com/kalda/kalda/internal/testing/zkwire"
 )
 
 // client speaks ZooKeeper's protocol, and does what the Java client does after a lost connection: it fails
@@ -104,7 +105,7 @@ func (c *client) handshake(conn *connection) error {
 			hello.SessionID, hello.Password, hello.LastZxidSeen = s.id, s.password, s.lastZxid
 		}
 	})
-	conn.out <- appendFrame(nil, &hello)
+	conn.out <- zkwire.AppendHello(nil, &hello)
 	frame, err := conn.readFrame(c.sessionTimeout() / 3)
 	if err != nil {
 		return err
@@ -246,7 +247,7 @@ func (c *client) encode(frames []byte, q *request) []byte {
 	}
 	q.session, q.conn, q.sentAt, q.committed = s, c.conn, time.Now(), c.history.newestZxid
 	s.requests, c.conn.unanswered = append(s.requests, q), append(c.conn.unanswered, q)
-	frames = appendFrame(frames, &jute.RequestHeader{Xid: q.xid, Type: q.op}, q.body)
+	frames = zkwire.AppendRequest(frames, q.xid, q.op, q.body)
 	q.body = nil
 	return frames
 }

@@ -3,14 +3,12 @@ package zookeeper
 import (
 	"bufio"
 	"context"
-	"encoding/binary"
-	"fmt"
-	"io"
 	"net"
 	"time"
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/testing/zkwire"
 )
 
 const (
@@ -66,7 +64,7 @@ func (c *client) writeFrames(conn *connection) {
 		select {
 		case frames, open = <-conn.out:
 		case <-conn.pings.C:
-			frames = appendFrame(nil, &jute.RequestHeader{Xid: jute.XidPing, Type: jute.OpPing})
+			frames = zkwire.AppendRequest(nil, jute.XidPing, jute.OpPing, nil)
 		}
 		var pause time.Duration
 		c.locked(func() {
@@ -84,34 +82,12 @@ func (c *client) writeFrames(conn *connection) {
 	}
 }
 
-func appendFrame(dst []byte, records ...jute.Record) []byte {
-	start := len(dst)
-	dst = jute.AppendInt(dst, 0)
-	for _, r := range records {
-		if r != nil {
-			dst = r.Append(dst)
-		}
-	}
-	binary.BigEndian.PutUint32(dst[start:], uint32(len(dst)-start-4))
-	return dst
-}
-
 func (conn *connection) readFrame(timeout time.Duration) ([]byte, error) {
 	_ = conn.socket.SetReadDeadline(time.Now().Add(timeout))
 	if err := conn.ctx.Err(); err != nil {
 		return nil, err
 	}
-	var length [4]byte
-	if _, err := io.ReadFull(conn.reader, length[:]); err != nil {
-		return nil, err
-	}
-	size := binary.BigEndian.Uint32(length[:])
-	if size > maxFrame {
-		return nil, fmt.Errorf("a frame of %d bytes", size)
-	}
-	frame := make([]byte, size)
-	_, err := io.ReadFull(conn.reader, frame)
-	return frame, err
+	return zkwire.ReadFrame(conn.reader, nil, maxFrame)
 }
 
 // readReplies returns why the connection has ended.
