@@ -43,7 +43,8 @@ type transaction struct {
 func keyOf(number int) []byte   { return fmt.Append(nil, number%keys) }
 func valueOf(number int) []byte { return fmt.Appendf(nil, "%1000d", number) }
 
-// load runs one transaction after another, and aborts every third.
+// load runs one transaction after another, and aborts every third. Its checks are not those of package
+// history: a restore may tear a late transaction, and retention and compaction remove committed records.
 type load struct {
 	stop   func()
 	paused atomic.Bool

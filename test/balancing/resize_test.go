@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kalda/kalda/test/cluster"
 	"github.com/kalda/kalda/test/launch"
 	"github.com/kalda/kalda/test/suite"
 )
@@ -27,8 +28,8 @@ const (
 	leastMoves = partitions * factor * 2 / 5
 )
 
-// cluster has three combined nodes, followed by the two brokers that join and leave.
-type cluster struct {
+// site has three combined nodes, followed by the two brokers that join and leave.
+type site struct {
 	*suite.Env
 	nodes []*launch.Kafka
 }
@@ -40,9 +41,11 @@ func TestResize(t *testing.T) {
 }
 
 func resize(e *suite.Env, kind string) {
-	c := &cluster{Env: e}
+	c := &site{Env: e}
 	suite.Must(e.T, c.start(kind))
-	load := startLoad(e, c.nodes[0])
+	load := cluster.NewLedger(e.T, c.nodes[0], topic, 1000)
+	suite.Must(e.T, load.Fill(1000)) // 1 MB in each partition
+	load.Start(200 * time.Millisecond)
 	added := c.nodes[3:]
 	_ = e.Check("three brokers grow to five, while a source is killed", func() error {
 		err := errors.Join(launch.Each(added, (*launch.Kafka).Start), c.awaitBrokers(5))
@@ -52,10 +55,10 @@ func resize(e *suite.Env, kind string) {
 	}) && e.Check("the empty brokers are stopped and unregistered", func() error {
 		err := launch.Each(added, func(n *launch.Kafka) error { return n.Stop(syscall.SIGTERM) })
 		return errors.Join(err, c.runTool("decommission", "4", "5"), c.awaitBrokers(3))
-	}) && e.Check("every record is read once, in order", load.stopAndVerify)
+	}) && e.Check("every record is read once, in order", load.Verify)
 }
 
-func (c *cluster) start(kind string) error {
+func (c *site) start(kind string) error {
 	for id := 1; id <= 5; id++ {
 		c.nodes = append(c.nodes, c.NewKafka(fmt.Sprint("node", id), kind, id))
 	}
@@ -80,7 +83,7 @@ func (c *cluster) start(kind string) error {
 	})
 }
 
-func (c *cluster) awaitBrokers(want int) error {
+func (c *site) awaitBrokers(want int) error {
 	return c.nodes[0].Await(func() error {
 		m, err := c.nodes[0].Metadata()
 		if err == nil && len(m.Brokers) != want {
@@ -90,7 +93,7 @@ func (c *cluster) awaitBrokers(want int) error {
 	})
 }
 
-func (c *cluster) runTool(name string, args ...string) error {
+func (c *site) runTool(name string, args ...string) error {
 	return c.Run("", nil, append([]string{
 		c.Kalda, name, "--bootstrap-server", c.nodes[0].Address(), "--throttle", "2000000", "--max-disk-percent", "100",
 	}, args...)...)
@@ -98,7 +101,7 @@ func (c *cluster) runTool(name string, args ...string) error {
 
 // move runs a tool, and kills and restarts the victim once a move has begun. It checks how many replicas were
 // copied, including those of cancelled moves, and that they end evenly on that many brokers.
-func (c *cluster) move(victim *launch.Kafka, brokers int, tool string, args ...string) error {
+func (c *site) move(victim *launch.Kafka, brokers int, tool string, args ...string) error {
 	seen, err := c.placement()
 	if err != nil {
 		return err
@@ -125,7 +128,7 @@ func (c *cluster) move(victim *launch.Kafka, brokers int, tool string, args ...s
 type replica struct{ partition, broker int32 }
 
 // placement returns all replicas, and whether each one leads.
-func (c *cluster) placement() (map[replica]bool, error) {
+func (c *site) placement() (map[replica]bool, error) {
 	m, err := c.nodes[0].Metadata()
 	if err != nil {
 		return nil, err
@@ -141,7 +144,7 @@ func (c *cluster) placement() (map[replica]bool, error) {
 	return leads, nil
 }
 
-func (c *cluster) checkEven(brokers int) error {
+func (c *site) checkEven(brokers int) error {
 	all, err := c.placement()
 	replicas, leaders := map[int32]int{}, map[int32]int{}
 	for r, leads := range all {

@@ -1,5 +1,6 @@
 // Package cluster runs three Kafka nodes of either kind, in KRaft or ZooKeeper mode, and checks their state. A
-// [Workload] keeps real clients busy on such a cluster and checks their history.
+// [Workload] keeps real clients busy on such a cluster and checks their history. [Ledger] is a lighter load
+// for any nodes.
 package cluster
 
 import (

@@ -190,16 +190,24 @@ var ErrUnreadEnds = errors.New("cannot read up to these offsets, perhaps for a h
 func (w *Workload) ReadAll() ([]history.Record, error) { return w.Read(Topics...) }
 
 // Read is ReadAll for some of the topics.
-func (w *Workload) Read(topics ...string) (records []history.Record, err error) {
-	client, err := w.Nodes[0].NewClient(kgo.ConsumeTopics(topics...),
+func (w *Workload) Read(topics ...string) ([]history.Record, error) {
+	ctx, cancel := context.WithTimeout(w.Env.Ctx, launch.WaitLimit/4)
+	defer cancel()
+	return readToEnds(ctx, w.Nodes[0], topics...)
+}
+
+func positionOf(r *kgo.Record) history.Position {
+	return history.Position{Partition: fmt.Sprint(r.Topic, "-", r.Partition), Offset: r.Offset}
+}
+
+func readToEnds(ctx context.Context, n *launch.Kafka, topics ...string) (records []history.Record, err error) {
+	client, err := n.NewClient(kgo.ConsumeTopics(topics...),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(),
 		kgo.FetchMaxWait(100*time.Millisecond))
 	if err != nil {
 		return nil, err
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(w.Env.Ctx, launch.WaitLimit/4)
-	defer cancel()
 	listed, err := kadm.NewClient(client).ListEndOffsets(ctx, topics...)
 	if err := errors.Join(err, listed.Error()); err != nil {
 		return nil, err
@@ -216,7 +224,7 @@ func (w *Workload) Read(topics ...string) (records []history.Record, err error) 
 			return nil, fmt.Errorf("%w: %v: %w", ErrUnreadEnds, ends, err)
 		}
 		fetches.EachRecord(func(r *kgo.Record) {
-			at := history.Position{Partition: fmt.Sprint(r.Topic, "-", r.Partition), Offset: r.Offset}
+			at := positionOf(r)
 			if !r.Attrs.IsControl() {
 				records = append(records, history.Record{Position: at, Value: string(r.Value)})
 			}

@@ -9,9 +9,11 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
+	"github.com/kalda/kalda/test/cluster/history"
 	"github.com/kalda/kalda/test/launch"
 )
 
@@ -109,8 +111,13 @@ func (l *load) stop() []ack {
 	return acks
 }
 
-// verify checks that each acknowledged record is at its offset, and that no record is there twice.
+// verify checks that each acknowledged record is at its offset, and that none is there twice or out of order.
 func (r *release) verify(acks []ack) {
+	var acknowledged []history.Record
+	for _, a := range acks {
+		at := history.Position{Partition: strconv.Itoa(a.Partition), Offset: a.Offset}
+		acknowledged = append(acknowledged, history.Record{Position: at, Value: a.Value})
+	}
 	consumer := r.startClient(r.kafkaTool("console-consumer --strict --topic load --from-beginning --formatter-property print.partition=true --formatter-property print.offset=true")...)
 	defer r.api.Delete(consumer)
 	r.await(func() error {
@@ -118,20 +125,27 @@ func (r *release) verify(acks []ack) {
 		if err := r.api.Get(consumer+"/log", &log); err != nil {
 			return err
 		}
-		places := map[string]string{}
-		for _, record := range regexp.MustCompile(`(Partition:\d+\tOffset:\d+)\t(\d+)\n`).FindAllStringSubmatch(log, -1) {
-			place, value := record[1], record[2]
-			if other, seen := places[value]; seen && other != place {
-				r.T.Fatalf("record %s is at %s and at %s", value, other, place)
-			}
-			places[value] = place
+		found := history.CheckNumbered(acknowledged, printedRecords(log))
+		if found[history.Lost] != nil && len(found) == 1 { // The consumer may not have reached them yet.
+			return fmt.Errorf("%w; the consumer's log begins with %.300s", found.Err(), log)
 		}
-		for _, a := range acks {
-			if places[a.Value] != fmt.Sprintf("Partition:%d\tOffset:%d", a.Partition, a.Offset) {
-				return fmt.Errorf("lost: %+v; the consumer's log begins with %.300s", a, log)
-			}
-		}
+		r.must(found.Err())
 		return nil
 	})
 	r.passed("all %d acknowledged records are at their offsets", len(acks))
+}
+
+// printedRecords returns each record once, because a consumer that has left its group prints some again.
+func printedRecords(log string) (records []history.Record) {
+	seen := map[history.Record]bool{}
+	line := regexp.MustCompile(`Partition:(\d+)\tOffset:(\d+)\t(\d+)\n`)
+	for _, match := range line.FindAllStringSubmatch(log, -1) {
+		offset, _ := strconv.ParseInt(match[2], 10, 64)
+		r := history.Record{Position: history.Position{Partition: match[1], Offset: offset}, Value: match[3]}
+		if !seen[r] {
+			seen[r] = true
+			records = append(records, r)
+		}
+	}
+	return records
 }

@@ -37,7 +37,8 @@ var codecs = []kgo.CompressionCodec{
 	kgo.ZstdCompression(),
 }
 
-// load is a transactional producer for each codec, and one more that is only idempotent.
+// load is a transactional producer for each codec, and one more that is only idempotent. It exists to make
+// every kind of batch, which the numbered records of cluster.Ledger would not.
 type load struct {
 	serial atomic.Int64 // makes each value unique
 

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kalda/kalda/test/cluster"
 	"github.com/kalda/kalda/test/launch"
 	"github.com/kalda/kalda/test/suite"
 )
@@ -35,17 +37,15 @@ type zkKafka struct {
 	libs    string          // Kafka 3.9.2's
 	oldLibs string          // Kafka 2.8.2's
 	tool    string          // clients/go/zk
-	ledger  string          // clients/go/ledger
 }
 
 func newZKKafka(e *suite.Env) *zkKafka {
 	k := &zkKafka{Env: e}
-	var errs [5]error
+	var errs [4]error
 	k.libs, errs[0] = e.Jars("kafka-3.9")
 	k.oldLibs, errs[1] = e.Jars("kafka-2.8")
 	k.tool, errs[2] = e.BuildGoClient("zk")
-	k.ledger, errs[3] = e.BuildGoClient("ledger")
-	k.zk, errs[4] = e.SingleZooKeeper("zookeeper", *suite.Node)
+	k.zk, errs[3] = e.SingleZooKeeper("zookeeper", *suite.Node)
 	suite.Must(e.T, errs[:]...)
 	for id := 1; id <= 3; id++ {
 		b := e.NewKafka(fmt.Sprint("broker", id), apache, id)
@@ -195,32 +195,16 @@ func (k *zkKafka) checkConsoleTools(topic, prefix string) {
 // checkNoLossDuring produces to the topics while body runs, and then checks that each acknowledged record is
 // stored once.
 func (k *zkKafka) checkNoLossDuring(topics []string, body func()) {
-	var checks []func() error
+	var ledgers []*cluster.Ledger
 	for _, topic := range topics {
-		var b strings.Builder
-		file := filepath.Join(k.Work, "ledger-"+topic)
-		env := []string{"BOOTSTRAP=" + k.bootstrap()}
-		cmd := launch.Command(k.Ctx, k.Work, env, &b, k.ledger, "produce", topic, file)
-		in, err := cmd.StdinPipe()
-		if err == nil {
-			err = cmd.Start()
-		}
-		checks = append(checks, func() error {
-			if err != nil {
-				return err
-			}
-			_ = in.Close()
-			if err := cmd.Wait(); err != nil {
-				return fmt.Errorf("%w\n%s", err, b.String())
-			}
-			summary, err := k.Output(k.Work, env, k.ledger, "check", topic, file)
-			fmt.Fprint(k.Out, topic, ": ", summary)
-			return err
-		})
+		l := cluster.NewLedger(k.T, k.brokers[0], topic, 8,
+			kgo.RecordDeliveryTimeout(3*time.Minute), kgo.MetadataMaxAge(5*time.Second))
+		l.Start(10 * time.Millisecond)
+		ledgers = append(ledgers, l)
 	}
 	body()
-	for i, check := range checks {
-		k.Check("nothing acknowledged is lost in "+topics[i], check)
+	for i, l := range ledgers {
+		k.Check("nothing acknowledged is lost in "+topics[i], l.Verify)
 	}
 }
 
