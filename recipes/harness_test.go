@@ -156,6 +156,7 @@ type client struct {
 	partitioned   atomic.Bool
 	loseReplyTo   atomic.Int32 // the connection breaks instead of delivering the next success of this operation
 	staysDown     atomic.Bool  // and the client is then partitioned
+	cutOffBefore  atomic.Int32 // the client is partitioned instead of sending the next such operation
 	notifications atomic.Int32
 	connectReply  atomic.Pointer[[]byte]
 }
@@ -242,7 +243,12 @@ func (c *faultyConn) writeFrame(frame []byte) (int, error) {
 	if c.client.partitioned.Load() {
 		return len(frame), nil
 	}
-	if op := int32At(frame, 8); op != 0 && op == c.client.loseReplyTo.Load() {
+	op := int32At(frame, 8)
+	if op != 0 && c.client.cutOffBefore.CompareAndSwap(op, 0) {
+		c.client.partitioned.Store(true)
+		return 0, io.ErrClosedPipe
+	}
+	if op != 0 && op == c.client.loseReplyTo.Load() {
 		c.doomedXid.Store(int32At(frame, 4))
 	}
 	return c.Conn.Write(frame)

@@ -42,10 +42,11 @@ func (i *Item) hideFromCurator(ctx context.Context, claim *ticket, read *jute.St
 	hidden := offered
 	hidden.Path = dir + itemPrefix + number
 
-	// Both renames need the claim, so neither can affect the item's next consumer.
-	isClaimed := zkclient.CheckOp(claim.path, AnyVersion)
-	hide := zkclient.MultiOp(isClaimed, zkclient.DeleteOp(offered.Path, read.Version), zkclient.CreateOp(hidden))
-	show := zkclient.MultiOp(isClaimed, zkclient.DeleteOp(hidden.Path, 0), zkclient.CreateOp(offered))
+	// Both renames need the claim, and raise its version. So they happen in order and at most once, and affect
+	// neither the item's next consumer nor a new item of the same name.
+	first, second := zkclient.SetOp(claim.path, nil, 0), zkclient.SetOp(claim.path, nil, 1)
+	hide := zkclient.MultiOp(first, zkclient.DeleteOp(offered.Path, read.Version), zkclient.CreateOp(hidden))
+	show := zkclient.MultiOp(second, zkclient.DeleteOp(hidden.Path, 0), zkclient.CreateOp(offered))
 	claim.undo.Store(&show)
 	err = publicError(s.conn.Do(ctx, hide).Err)
 	if err == nil {
@@ -56,6 +57,23 @@ func (i *Item) hideFromCurator(ctx context.Context, claim *ticket, read *jute.St
 	if isOverQuota || isAny(err, zk.ErrNoAuth, zk.ErrInvalidACL, zk.ErrNodeExists) {
 		claim.undo.Store(nil)
 		return nil
+	}
+	return err
+}
+
+// checkNotTaken returns zk.ErrNoNode if Curator has taken an item that could not be hidden. Its name may
+// belong to a new item by now.
+func (i *Item) checkNotTaken() error {
+	if !strings.HasPrefix(path.Base(i.path), offerPrefix) {
+		return nil
+	}
+	s := i.ticket.session
+	if err := s.sync(); err != nil {
+		return err
+	}
+	stat, err := s.stat(i.path)
+	if err == nil && stat.Czxid != i.created {
+		return zk.ErrNoNode
 	}
 	return err
 }

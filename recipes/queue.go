@@ -37,8 +37,9 @@ func (c *Client) Put(ctx context.Context, path string, data []byte) error {
 // Its consumers take only the items of Offer, whereas [Client.Take] takes all. Take hides an item from them
 // until it is released or the client is closed. If the session expires, only Take delivers that item again.
 //
-// To hide an item, a consumer needs the right to create items, and to administer those with a digest ACL.
-// Otherwise Curator can take the item too, and [Item.Ack] then returns [zk.ErrNoNode].
+// To hide an item, a consumer needs the rights to create items, to write its own znodes, and to administer
+// items with a digest ACL. Otherwise Curator can take the item too, and [Item.Ack] then returns
+// [zk.ErrNoNode].
 func (c *Client) Offer(ctx context.Context, path string, data []byte) error {
 	return c.put(ctx, path, offerPrefix, data)
 }
@@ -88,7 +89,8 @@ type Item struct {
 	*Lease
 	Data []byte
 
-	path string
+	path    string
+	created jute.Zxid // of the znode that was read
 }
 
 // Take waits for the oldest unclaimed item of the queue at path and claims it. Consumers are served in the
@@ -149,7 +151,7 @@ func (s *session) claim(ctx context.Context, queue, name string) (_ *Item, err e
 	if err != nil {
 		return nil, err
 	}
-	item.Data = znode.Data
+	item.Data, item.created = znode.Data, znode.Stat.Czxid
 	t, err := s.newTicket(ctx, queue+claimsDir, name+"-", nil)
 	if err != nil {
 		return nil, err
@@ -181,8 +183,13 @@ func (i *Item) Ack(ctx context.Context) error {
 	// Unlike a release, the transaction leaves nothing for a next holder, so the lease can end after it.
 	defer i.end(nil)
 	s := i.ticket.session
-	err := s.do(ctx, func() error { return s.keepQueueIfWritten(path.Dir(i.path)) })
-	if ignore(err, zk.ErrNoAuth) == nil {
+	err := s.do(ctx, func() error {
+		if err := s.keepQueueIfWritten(path.Dir(i.path)); ignore(err, zk.ErrNoAuth) != nil {
+			return err
+		}
+		return i.checkNotTaken()
+	})
+	if err == nil {
 		err = i.ticket.redeem(ctx, zkclient.DeleteOp(i.path, AnyVersion))
 	}
 	if err == nil {

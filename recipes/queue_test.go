@@ -119,3 +119,60 @@ func TestQueue_TakeDoesNotOverwriteANewItemOfTheSameName(t *testing.T) {
 		e.wantText(string(receive(e.fixture, taken).Data), "new")
 	})
 }
+
+// takeAsCurator takes the only item. ZooKeeper then removes its parent if Curator has made that a container.
+func (e *virtualEnsemble) takeAsCurator(curator *zk.Conn) {
+	e.Helper()
+	e.must(curator.Delete("/q/items/qn-0000000000", -1))
+	e.must(curator.Delete("/q/items", -1))
+}
+
+func TestQueue_ARenameThatWasLostIsNotUndone(t *testing.T) {
+	withOperator(t, func(e *virtualEnsemble, curator *zk.Conn) {
+		c, producer := e.clientOf(0, e.leader), e.clientOf(0, e.leader)
+		e.must(producer.Offer(e.ctx, "/q", []byte("old")))
+		c.cutOffBefore.Store(int32(jute.OpMulti))
+		taken := make(chan *recipes.Item, 1)
+		go func() {
+			if item, err := c.Take(e.ctx, "/q"); err == nil {
+				taken <- item
+			}
+		}()
+		e.eventually("the connection to break", c.partitioned.Load)
+		e.takeAsCurator(curator)
+		e.must(producer.Put(e.ctx, "/q", []byte("new")))
+		c.partitioned.Store(false)
+		e.wantText(string(receive(e.fixture, taken).Data), "new")
+	})
+}
+
+func TestQueue_ARenameIsUndoneOnlyOnce(t *testing.T) {
+	withOperator(t, func(e *virtualEnsemble, curator *zk.Conn) {
+		c, producer := e.clientOf(0, e.leader), e.clientOf(0, e.leader)
+		e.must(producer.Offer(e.ctx, "/q", []byte("old")))
+		item := e.take(c, "old")
+		c.staysDown.Store(true)
+		c.loseReplyTo.Store(int32(jute.OpMulti))
+		released := make(chan error, 1)
+		go func() { released <- item.Release(e.ctx) }()
+		e.eventually("the connection to break", c.partitioned.Load)
+		e.takeAsCurator(curator)
+		e.must(producer.Put(e.ctx, "/q", []byte("new")))
+		c.partitioned.Store(false)
+		e.must(receive(e.fixture, released))
+		e.take(c, "new")
+	})
+}
+
+func TestQueue_AckDoesNotDeleteANewItemOfTheSameName(t *testing.T) {
+	withOperator(t, func(e *virtualEnsemble, curator *zk.Conn) {
+		c := e.clientOf(0, e.leader)
+		e.must(c.Offer(e.ctx, "/q", []byte("old")))
+		e.succeeds(curator.SetACL("/q/items", zk.WorldACL(zk.PermRead|zk.PermDelete), -1))
+		item := e.take(c, "old") // It lacks the right to hide the item.
+		e.takeAsCurator(curator)
+		e.must(c.Offer(e.ctx, "/q", []byte("new")))
+		e.wantError(item.Ack(e.ctx), zk.ErrNoNode)
+		e.take(c, "new")
+	})
+}
