@@ -129,6 +129,7 @@ func TestEncode_NamesWhatIsWrong(t *testing.T) {
 		{timestamp, `"2020-01-01T00:00:00.0000000001Z"`, "cannot hold"},
 		{`["int","float"]`, "3000000001", `write {"float": value} to round it`},
 		{`["long","double"]`, "9223372036854775809", "without rounding"},
+		{`["float",` + timestamp + `]`, "1700000000001", "without rounding"},
 		{`["float","double"]`, "1e-9999", "without rounding"},
 		{"[" + record("F", `"float"`) + "," + record("G", `"float"`) + "]", `{"a":16777217}`, "without rounding"},
 		{`"float"`, "1e39", "too large"},

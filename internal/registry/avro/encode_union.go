@@ -68,7 +68,7 @@ func (e *encoder) union(n *node, v *jsontree.Value, depth int) *mismatch.Error {
 	if usual.fitting == 0 {
 		chosen = e.closestBranch(n, v, false, depth)
 	}
-	hasRivals := chosen.fitting > 1 || v.Kind == jsontree.Number && len(chosen.refusals) > 0
+	hasRivals := chosen.fitting > 1 || v.Kind == jsontree.Number && numericBranches(n) > 1
 	switch {
 	case chosen.loss == lossDigits && hasRivals:
 		return mismatch.New(`no branch of %.300v holds the value without rounding; write {%q: value} to round it`,
@@ -84,6 +84,16 @@ func (e *encoder) union(n *node, v *jsontree.Value, depth int) *mismatch.Error {
 		return usual.refusals[0]
 	}
 	return mismatch.New(`the value fits no branch of %.300v; write {"BRANCH": value} to learn why`, n)
+}
+
+// numericBranches counts the branches that may take a number, which include dates and times.
+func numericBranches(union *node) (count int) {
+	for _, branch := range union.branches {
+		if branch.jsonKind() == jsontree.Number || branch.kind.jsonKind() == jsontree.Number {
+			count++
+		}
+	}
+	return count
 }
 
 // choice is the result of trying a group of branches.
