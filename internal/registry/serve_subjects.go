@@ -43,7 +43,7 @@ func (q *request) register() (any, error) {
 			v, records, err = q.planFirstID(s, r)
 		}
 		if err == nil {
-			err = q.parser().checkTags(&r, s.Newest(r.Subject, false), v)
+			err = q.parser().checkTags(s, &r, v)
 		}
 		if err == nil && r.ID > 0 && len(records) > 0 { // An import takes ids that all subjects share.
 			err = q.authorizeOnCluster()

@@ -29,8 +29,9 @@ type registration struct {
 	PropagateTags bool              `json:"propagateSchemaTags"`
 }
 
-// checkTags checks next, the version that a registration has found or would add. previous may be nil.
-func (p parser) checkTags(r *registration, previous, next *subjects.Version) error {
+// checkTags checks next, the version that a registration has found or would add.
+func (p parser) checkTags(s *subjects.State, r *registration, next *subjects.Version) error {
+	previous := s.Newest(r.Subject, false)
 	switch {
 	case len(r.TagsToAdd) > 0:
 		return errUnsupported("the field schemaTagsToAdd")
@@ -39,43 +40,71 @@ func (p parser) checkTags(r *registration, previous, next *subjects.Version) err
 	case !r.PropagateTags || previous == nil || previous == next || !inlineTags().MatchString(previous.Text):
 		return nil
 	}
-	if err := p.cache.checks.acquire(p.ctx, p.from); err != nil {
-		return err
+	var kept bool
+	var err error
+	if previous.Type == "PROTOBUF" {
+		kept, err = p.keepsProtobufTags(s, previous, next)
+	} else {
+		kept, err = p.keepsJSONTags(previous, next)
 	}
-	defer p.cache.checks.release(p.from)
-	if !keepsTags(previous, next) {
+	if err == nil && !kept {
 		return errUnsupported("the field propagateSchemaTags for a schema that lacks tags of the latest version")
 	}
-	return nil
+	return err
 }
 
-// keepsTags reports whether next has the tags of previous in the same places.
-func keepsTags(previous, next *subjects.Version) bool {
-	if previous.Type == "PROTOBUF" {
-		return keepsTaggedStatements(previous.Text, next.Text)
+// keepsProtobufTags prints both versions again, because another registry may have printed the stored one.
+func (p parser) keepsProtobufTags(s *subjects.State, previous, next *subjects.Version) (bool, error) {
+	var tagged [2]map[statement]int
+	for i, v := range []*subjects.Version{previous, next} {
+		source, err := s.SourceOf(v)
+		if err != nil {
+			return false, err
+		}
+		text, err := p.Print(source, false)
+		if err != nil {
+			return false, err
+		}
+		tagged[i] = taggedStatements(text)
 	}
-	before, err := jsontree.ParseWithComments(previous.Text)
-	if err != nil {
-		return false
-	}
-	after, err := jsontree.ParseWithComments(next.Text)
-	return err == nil && keepsTaggedValues(before, after)
-}
-
-func keepsTaggedStatements(before, after string) bool {
-	withoutSpace := strings.NewReplacer(" ", "", "\n", "")
-	remaining := map[string]int{}
-	for statement := range strings.SplitSeq(withoutSpace.Replace(after), ";") {
-		remaining[statement]++
-	}
-	for statement := range strings.SplitSeq(before, ";") {
-		compact := withoutSpace.Replace(statement)
-		remaining[compact]--
-		if remaining[compact] < 0 && inlineTags().MatchString(statement) {
-			return false
+	for wanted, count := range tagged[0] {
+		if tagged[1][wanted] < count {
+			return false, nil
 		}
 	}
-	return true
+	return true, nil
+}
+
+// statement is a line of a Protobuf text, with the heading of the block around it.
+type statement struct{ heading, line string }
+
+// taggedStatements counts the statements that have tags. A canonical text has one statement on each line.
+func taggedStatements(canonical string) map[statement]int {
+	tagged := map[statement]int{}
+	headings := []string{""}
+	for line := range strings.Lines(canonical) {
+		line = strings.TrimSpace(line)
+		if inlineTags().MatchString(line) {
+			tagged[statement{headings[len(headings)-1], line}]++
+		}
+		if strings.HasSuffix(line, "{") {
+			headings = append(headings, line)
+		} else if line == "}" && len(headings) > 1 {
+			headings = headings[:len(headings)-1]
+		}
+	}
+	return tagged
+}
+
+// keepsJSONTags serves both Avro and JSON Schema.
+func (p parser) keepsJSONTags(previous, next *subjects.Version) (bool, error) {
+	if err := p.cache.checks.acquire(p.ctx, p.from); err != nil {
+		return false, err
+	}
+	defer p.cache.checks.release(p.from)
+	before, beforeErr := jsontree.ParseWithComments(previous.Text)
+	after, afterErr := jsontree.ParseWithComments(next.Text)
+	return beforeErr == nil && afterErr == nil && keepsTaggedValues(before, after), nil
 }
 
 // keepsTaggedValues compares two values at the same place. after is nil if its schema has no such place.
