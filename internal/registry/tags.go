@@ -18,7 +18,7 @@ const tagsProperty = "confluent:tags"
 
 // inlineTags matches the text of a schema that may have tags, in any of the languages.
 var inlineTags = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`"confluent:tags"|_meta\)[^;]*\btags\b`)
+	return regexp.MustCompile(`"confluent:tags"|_meta\)([^;"]|"([^"\\]|\\.)*")*\btags\b`)
 })
 
 // registration is the body of a request to register a schema.
