@@ -139,3 +139,28 @@ func TestNoAllocationPerWait(t *testing.T) {
 		t.Errorf("%v allocations a wait", n)
 	}
 }
+
+// Every client and exporter of lag sends these requests for all its partitions.
+func TestNoAllocationPerPartition(t *testing.T) {
+	const partitions = 300
+	f := start(t)
+	f.topic("t", partitions)
+	var all []int32
+	for n := range int32(partitions) {
+		all = append(all, n)
+	}
+	for _, k := range []struct {
+		req     kmsg.Request
+		version int16
+	}{
+		{kmsg.NewPtrMetadataRequest(), 8},
+		{kmsg.NewPtrMetadataRequest(), 13},
+		{listOffsetsOf(endsOf("t", all...)), 7},
+	} {
+		r := f.dial().replay(k.req, k.version)
+		r.round()
+		if n := allocations(r.round); n > 12 && allocBudget < 1 {
+			t.Errorf("%T, version %d: %v allocations for %d partitions", k.req, k.version, n, partitions)
+		}
+	}
+}

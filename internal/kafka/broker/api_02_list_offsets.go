@@ -2,6 +2,7 @@ package broker
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -21,50 +22,92 @@ var specialTimestampSince = [...]int16{
 
 func (b *Broker) serveListOffsets(r *wire.Request, req *kmsg.ListOffsetsRequest) {
 	client := b.permissions(r)
-	resp := kmsg.NewPtrListOffsetsResponse()
-	// Since version 1, a partition that is listed twice gets INVALID_REQUEST.
-	seen := map[string]map[int32]int{}
+	total := 0
 	for i := range req.Topics {
-		t := &req.Topics[i]
-		if seen[t.Topic] == nil {
-			seen[t.Topic] = map[int32]int{}
-		}
-		for j := range t.Partitions {
-			seen[t.Topic][t.Partitions[j].Partition]++
-		}
+		total += len(req.Topics[i].Partitions)
 	}
+	var repeated map[topicPartition]bool
+	if req.Version >= 1 { // Since then, a partition that is listed twice gets INVALID_REQUEST.
+		repeated = repeatedPartitions(req.Topics, total)
+	}
+	resp := kmsg.NewPtrListOffsetsResponse()
+	resp.Topics = make([]kmsg.ListOffsetsResponseTopic, len(req.Topics))
+	answers := make([]kmsg.ListOffsetsResponseTopicPartition, total) // The topics share one array.
 	for i := range req.Topics {
-		t := &req.Topics[i]
-		out := kmsg.NewListOffsetsResponseTopic()
+		t, out := &req.Topics[i], &resp.Topics[i]
 		out.Topic = t.Topic
+		out.Partitions, answers = answers[:len(t.Partitions)], answers[len(t.Partitions):]
 		denied := client.AuthorizeForAPI(acl.Topic, t.Topic)
+		topic := b.hostedTopic(t.Topic)
 		for j := range t.Partitions {
-			query := &t.Partitions[j]
-			p := kmsg.NewListOffsetsResponseTopicPartition()
-			p.Partition, p.Offset, p.Timestamp = query.Partition, -1, -1
+			query, answer := &t.Partitions[j], &out.Partitions[j]
+			answer.Partition, answer.Offset, answer.Timestamp, answer.LeaderEpoch = query.Partition, -1, -1, -1
 			code := cmp.Or(denied, kerr.InvalidRequest)
-			if denied == kerr.None && (seen[t.Topic][query.Partition] == 1 || req.Version == 0) {
-				code = b.lookUpOffset(req, t.Topic, query, &p)
+			if denied == kerr.None && !repeated[topicPartition{t.Topic, query.Partition}] {
+				code = b.lookUpOffset(req, topic, query, answer)
 			}
-			p.ErrorCode = int16(code)
-			b.addRecordTimestamps(r, t.Topic, query, &p)
-			b.addCompactionProgress(t.Topic, query, &p)
-			b.addPurgedEnd(t.Topic, query, &p)
-			out.Partitions = append(out.Partitions, p)
+			answer.ErrorCode = int16(code)
+			if query.UnknownTags.Len() > 0 {
+				b.addRecordTimestamps(r, t.Topic, query, answer)
+				b.addCompactionProgress(t.Topic, query, answer)
+				b.addPurgedEnd(t.Topic, query, answer)
+			}
 		}
-		resp.Topics = append(resp.Topics, out)
 	}
 	b.replyListOffsets(r, req, resp)
+}
+
+type topicPartition struct {
+	topic     string
+	partition int32
+}
+
+// repeatedPartitions returns the partitions that a request lists more than once, or nil. total is the number
+// of its entries. Most requests repeat nothing, so it sorts numbers instead of hashing each partition's name.
+func repeatedPartitions(topics []kmsg.ListOffsetsRequestTopic, total int) (repeated map[topicPartition]bool) {
+	firstIndexes := make(map[string]int, min(len(topics), 1000))
+	keys := make([]uint64, 0, total) // the topic's first index in the high half, the partition in the low half
+	for i := range topics {
+		first, seen := firstIndexes[topics[i].Topic]
+		if !seen {
+			first = i
+			firstIndexes[topics[i].Topic] = i
+		}
+		for j := range topics[i].Partitions {
+			keys = append(keys, uint64(first)<<32|uint64(uint32(topics[i].Partitions[j].Partition)))
+		}
+	}
+	slices.Sort(keys)
+	for i := 1; i < len(keys); i++ {
+		if keys[i] != keys[i-1] {
+			continue
+		}
+		if repeated == nil {
+			repeated = map[topicPartition]bool{}
+		}
+		repeated[topicPartition{topics[keys[i]>>32].Topic, int32(keys[i])}] = true
+	}
+	return repeated
+}
+
+// hostedTopic is a topic that a request names, and its replicas on this broker.
+type hostedTopic struct {
+	name     string
+	replicas *partition.Topic // nil if there are none
+}
+
+func (b *Broker) hostedTopic(name string) hostedTopic {
+	return hostedTopic{name, b.state.Host.Table().Topic(name)}
 }
 
 // replicaAtEpoch returns this broker's replica of a partition, after checking epoch, which is the leader
 // epoch that the client knows, or -1 to skip the check. The epoch is checked before the role (KIP-320):
 // UNKNOWN_LEADER_EPOCH tells a client that is ahead of this broker to keep its metadata and retry, while
 // NOT_LEADER_OR_FOLLOWER would send it back to the previous leader.
-func (b *Broker) replicaAtEpoch(topic string, n, epoch int32, mustLead bool) (*Partition, kerr.Code) {
-	p := b.Partition(topic, n)
+func (b *Broker) replicaAtEpoch(topic hostedTopic, n, epoch int32, mustLead bool) (*Partition, kerr.Code) {
+	p := topic.replicas.Partition(n)
 	if p == nil {
-		return nil, b.errorForUnhosted(topic, n)
+		return nil, b.errorForUnhosted(topic.name, n)
 	}
 	if p.Offline() {
 		return nil, kerr.KafkaStorageError
@@ -79,7 +122,7 @@ func (b *Broker) replicaAtEpoch(topic string, n, epoch int32, mustLead bool) (*P
 
 // lookUpOffset answers the query for one partition. It writes the offset to out, and returns the error code.
 func (b *Broker) lookUpOffset(
-	req *kmsg.ListOffsetsRequest, topic string, query *kmsg.ListOffsetsRequestTopicPartition,
+	req *kmsg.ListOffsetsRequest, topic hostedTopic, query *kmsg.ListOffsetsRequestTopicPartition,
 	out *kmsg.ListOffsetsResponseTopicPartition,
 ) kerr.Code {
 	ts := query.Timestamp

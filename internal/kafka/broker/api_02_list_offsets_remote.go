@@ -43,7 +43,7 @@ func (b *Broker) replyListOffsets(
 	resume = func(r *wire.Request) {
 		pending = slices.DeleteFunc(pending, func(at [2]int) bool {
 			topic, out := &req.Topics[at[0]], &resp.Topics[at[0]].Partitions[at[1]]
-			code := b.lookUpOffset(req, topic.Topic, &topic.Partitions[at[1]], out)
+			code := b.lookUpOffset(req, b.hostedTopic(topic.Topic), &topic.Partitions[at[1]], out)
 			out.ErrorCode = int16(code)
 			return code != partition.RemotePending
 		})

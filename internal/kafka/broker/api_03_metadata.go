@@ -25,16 +25,16 @@ func (b *Broker) serveMetadata(r *wire.Request, req *kmsg.MetadataRequest) {
 	missing, denied := b.topicsToCreate(b.permissions(r), req)
 	switch {
 	case len(missing) == 0:
-		r.Reply(b.metadataResponse(r, req, denied))
+		b.describeMetadata(r, req, denied).send(r)
 	case slices.ContainsFunc(missing, b.topicCreator.WasDeleted):
 		// The client may be waiting for its deletion to take effect, and would take the new topic for the old one.
 		// So it is told that the topic is missing, as by Apache Kafka.
-		resp := b.metadataResponse(r, req, denied)
+		reply := b.describeMetadata(r, req, denied)
 		b.topicCreator.CreateByName(missing, authorizer.OriginOf(r), func() {})
-		r.Reply(resp)
+		reply.send(r)
 	default:
 		b.topicCreator.CreateByName(missing, authorizer.OriginOf(r), func() {
-			r.Reply(b.metadataResponse(r, req, denied))
+			b.describeMetadata(r, req, denied).send(r)
 		})
 	}
 }
@@ -96,72 +96,71 @@ func (b *Broker) topicsToCreate(
 	return distinct(names), denied
 }
 
-func (b *Broker) metadataResponse(
+// describeMetadata selects the brokers and topics of a reply from the current image. uncreatable holds the
+// missing topics that the client wanted created, and may not create.
+func (b *Broker) describeMetadata(
 	r *wire.Request, req *kmsg.MetadataRequest, uncreatable map[string]bool,
-) *kmsg.MetadataResponse {
+) *metadataReply {
 	client := b.permissions(r)
 	img := b.Image()
-	resp := kmsg.NewPtrMetadataResponse()
-	list := b.state.AdvertisedBrokers(img, r.Conn, false)
-	for _, n := range list {
-		k := kmsg.NewMetadataResponseBroker()
-		k.NodeID, k.Host, k.Port, k.Rack = int32(n.ID), n.Host, n.Port, n.Rack
-		resp.Brokers = append(resp.Brokers, k)
+	reply := &metadataReply{
+		view:       metadataView{img: img, listener: r.Conn.Listener, version: r.Version},
+		brokers:    b.state.AdvertisedBrokers(img, r.Conn, false),
+		clusterID:  b.cfg.ClusterID,
+		operations: operationsNotRequested,
 	}
-	resp.ClusterID = &b.cfg.ClusterID
-	resp.ControllerID = b.advertisedController(list, r)
-	resp.AuthorizedOperations = operationsNotRequested
+	reply.controller = b.advertisedController(reply.brokers, r)
 	if req.IncludeClusterAuthorizedOperations && r.Version >= 8 && r.Version <= 10 {
-		resp.AuthorizedOperations = client.ClusterOperations()
+		reply.operations = client.ClusterOperations()
 	}
-	v := &metadataView{
-		img: img, listener: r.Conn.Listener, version: r.Version, client: client, uncreatable: uncreatable,
+	selector := topicSelector{img: img, client: client, uncreatable: uncreatable}
+	if req.Topics == nil || r.Version == 0 && len(req.Topics) == 0 {
+		reply.topics = selector.all()
+	} else {
+		reply.topics = selector.listed(req.Topics)
 	}
-	resp.Topics = v.topics(req)
 	if req.IncludeTopicAuthorizedOperations {
-		for i := range resp.Topics {
-			if t := &resp.Topics[i]; t.Topic != nil && t.ErrorCode != int16(kerr.TopicAuthorizationFailed) {
-				t.AuthorizedOperations = client.Operations(acl.Topic, *t.Topic)
+		for i := range reply.topics {
+			if t := &reply.topics[i]; t.name != nil && t.code != kerr.TopicAuthorizationFailed {
+				t.operations = client.Operations(acl.Topic, *t.name)
 			}
 		}
 	}
-	return resp
+	return reply
 }
 
-// metadataView describes the topics of an image for one client, listener and Metadata version.
-type metadataView struct {
-	img      *meta.Image
-	listener string
-	version  int16
-
+// topicSelector finds the topics that a Metadata request asks for, as far as its client may see them.
+type topicSelector struct {
+	img         *meta.Image
 	client      authorizer.Session
-	uncreatable map[string]bool // missing topics that the client wanted created, and may not create
+	uncreatable map[string]bool
 }
 
-func (v *metadataView) topics(req *kmsg.MetadataRequest) []kmsg.MetadataResponseTopic {
-	if req.Topics == nil || v.version == 0 && len(req.Topics) == 0 {
-		list := make([]kmsg.MetadataResponseTopic, 0, v.img.TopicCount())
-		for t := range v.img.Topics() {
-			if v.client.AllowsForAPI(acl.Topic, t.Name) {
-				list = append(list, v.topic(t))
-			}
+func (s *topicSelector) all() []metadataTopic {
+	list := make([]metadataTopic, 0, s.img.TopicCount())
+	for t := range s.img.Topics() {
+		if s.client.AllowsForAPI(acl.Topic, t.Name) {
+			list = append(list, describeTopic(t))
 		}
-		return list
 	}
-	byID := slices.ContainsFunc(req.Topics,
-		func(t kmsg.MetadataRequestTopic) bool { return t.TopicID != noTopicID })
-	sizeHint := min(len(req.Topics), 1000) // In a larger request, most names may be duplicates.
-	list := make([]kmsg.MetadataResponseTopic, 0, sizeHint)
+	return list
+}
+
+// listed returns each of the topics once. If any of them has an id, those without one are ignored.
+func (s *topicSelector) listed(topics []kmsg.MetadataRequestTopic) []metadataTopic {
+	byID := slices.ContainsFunc(topics, func(t kmsg.MetadataRequestTopic) bool { return t.TopicID != noTopicID })
+	sizeHint := min(len(topics), 1000) // In a larger request, most names may be duplicates.
+	list := make([]metadataTopic, 0, sizeHint)
 	seen := make(map[string]struct{}, sizeHint)
-	for i := range req.Topics {
-		q := &req.Topics[i]
-		key := string(q.TopicID[:])
-		if !byID {
-			if q.Topic == nil {
-				continue
-			}
+	for i := range topics {
+		q := &topics[i]
+		var key string
+		switch {
+		case byID && q.TopicID != noTopicID:
+			key = string(q.TopicID[:])
+		case !byID && q.Topic != nil:
 			key = *q.Topic
-		} else if q.TopicID == noTopicID {
+		default:
 			continue
 		}
 		if _, twice := seen[key]; twice {
@@ -169,118 +168,46 @@ func (v *metadataView) topics(req *kmsg.MetadataRequest) []kmsg.MetadataResponse
 		}
 		seen[key] = struct{}{}
 		if byID {
-			list = append(list, v.topicByID(q.TopicID))
+			list = append(list, s.byID(q.TopicID))
 		} else {
-			list = append(list, v.topicByName(*q.Topic))
+			list = append(list, s.byName(q.Topic))
 		}
 	}
 	return list
 }
 
-func (v *metadataView) topicByID(id meta.UUID) kmsg.MetadataResponseTopic {
-	lookup := serving.LookupAuthorized(v.client, v.img, true, "", id)
+func (s *topicSelector) byID(id meta.UUID) metadataTopic {
+	lookup := serving.LookupAuthorized(s.client, s.img, true, "", id)
 	if lookup.Topic != nil {
-		return v.topic(lookup.Topic)
+		return describeTopic(lookup.Topic)
 	}
-	e := kmsg.NewMetadataResponseTopic()
-	e.ErrorCode, e.TopicID = int16(lookup.Code), id
-	return e
+	return metadataTopic{code: lookup.Code, id: id, operations: operationsNotRequested}
 }
 
-func (v *metadataView) topicByName(name string) kmsg.MetadataResponseTopic {
-	lookup := serving.LookupAuthorized(v.client, v.img, false, name, noTopicID)
+func (s *topicSelector) byName(name *string) metadataTopic {
+	lookup := serving.LookupAuthorized(s.client, s.img, false, *name, noTopicID)
 	if lookup.Topic != nil {
-		return v.topic(lookup.Topic)
+		return describeTopic(lookup.Topic)
 	}
-	e := kmsg.NewMetadataResponseTopic()
-	e.Topic, e.IsInternal = &name, meta.IsInternalTopic(name)
+	t := metadataTopic{
+		code: lookup.Code, name: name, isInternal: meta.IsInternalTopic(*name), operations: operationsNotRequested,
+	}
 	switch {
 	case lookup.Code == kerr.TopicAuthorizationFailed:
-		e.IsInternal = false
-	case v.uncreatable[name]:
-		lookup.Code = kerr.TopicAuthorizationFailed
-	case meta.TopicNameError(name) != "":
-		lookup.Code = kerr.InvalidTopicException
+		t.isInternal = false
+	case s.uncreatable[*name]:
+		t.code = kerr.TopicAuthorizationFailed
+	case meta.TopicNameError(*name) != "":
+		t.code = kerr.InvalidTopicException
 	}
-	e.ErrorCode = int16(lookup.Code)
-	return e
+	return t
 }
 
-func (v *metadataView) topic(t *meta.Topic) kmsg.MetadataResponseTopic {
-	out := kmsg.NewMetadataResponseTopic()
-	out.Topic, out.TopicID, out.IsInternal = &t.Name, t.ID, meta.IsInternalTopic(t.Name)
-	out.Partitions = make([]kmsg.MetadataResponseTopicPartition, len(t.Partitions))
-	var ids []int32 // one backing array for all lists of replicas
-	if len(t.Partitions) > 0 {
-		ids = make([]int32, 0, 2*len(t.Partitions)*len(t.Partitions[0].Replicas))
+func describeTopic(t *meta.Topic) metadataTopic {
+	return metadataTopic{
+		name: &t.Name, id: t.ID, isInternal: meta.IsInternalTopic(t.Name), partitions: t.Partitions,
+		operations: operationsNotRequested,
 	}
-	for i, p := range t.Partitions {
-		o := kmsg.NewMetadataResponseTopicPartition()
-		o.Partition, o.LeaderEpoch = int32(i), p.LeaderEpoch
-		o.Leader, o.ErrorCode = v.leader(p)
-		ids, o.Replicas = v.appendReplicas(ids, p.Replicas)
-		ids, o.ISR = v.appendReplicas(ids, p.ISR)
-		o.OfflineReplicas = v.offlineReplicas(p)
-		if v.version == 0 && o.ErrorCode == 0 && len(o.Replicas)+len(o.ISR) < len(p.Replicas)+len(p.ISR) {
-			o.ErrorCode = int16(kerr.ReplicaNotAvailable)
-		}
-		out.Partitions[i] = o
-	}
-	return out
-}
-
-// leader returns the leader if the client can reach it, and otherwise -1 and an error code.
-func (v *metadataView) leader(p *meta.Partition) (int32, int16) {
-	k := v.img.Broker(p.Leader)
-	switch {
-	case p.Leader == meta.NoNode || k == nil || k.Fenced:
-		return -1, int16(kerr.LeaderNotAvailable)
-	case meta.FindEndpoint(k.Endpoints, v.listener) != nil:
-		return int32(p.Leader), 0
-	case v.version >= 6:
-		return -1, int16(kerr.ListenerNotFound)
-	}
-	return -1, int16(kerr.LeaderNotAvailable)
-}
-
-// appendReplicas appends replicas to ids, and returns the whole slice and the appended part. Version 0 omits
-// the replicas that the client cannot reach.
-func (v *metadataView) appendReplicas(ids []int32, replicas []meta.NodeID) (all, piece []int32) {
-	from := len(ids)
-	for _, id := range replicas {
-		if v.version > 0 || v.isReachable(id) {
-			ids = append(ids, int32(id))
-		}
-	}
-	return ids, ids[from:len(ids):len(ids)]
-}
-
-// offlineReplicas returns the replicas whose broker is unregistered, fenced or without this listener, or
-// whose log directory has failed.
-func (v *metadataView) offlineReplicas(p *meta.Partition) []int32 {
-	var list []int32
-	for i, id := range p.Replicas {
-		dirIsKnown := i < len(p.Dirs)
-		isOnline := v.isReachable(id) && (!dirIsKnown || isDirOnline(v.img.Broker(id), p.Dirs[i]))
-		if !isOnline {
-			list = append(list, int32(id))
-		}
-	}
-	return list
-}
-
-// isReachable reports whether a broker is registered, unfenced, and has the client's listener.
-func (v *metadataView) isReachable(id meta.NodeID) bool {
-	k := v.img.Broker(id)
-	return k != nil && !k.Fenced && meta.FindEndpoint(k.Endpoints, v.listener) != nil
-}
-
-// isDirOnline reports whether the broker has registered dir as one of its log directories. It also returns
-// true if that cannot be known, because the broker lists no directories or the replica is not assigned to
-// one.
-func isDirOnline(k *meta.Broker, dir meta.UUID) bool {
-	return len(k.LogDirs) == 0 || dir == meta.DirMigrating || dir == meta.DirUnassigned ||
-		slices.Contains(k.LogDirs, dir)
 }
 
 // advertisedController returns the controller id for a response. In KRaft mode every broker forwards requests

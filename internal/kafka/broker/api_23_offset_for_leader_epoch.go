@@ -44,7 +44,7 @@ func (b *Broker) epochEndOffset(
 	topic string, query *kmsg.OffsetForLeaderEpochRequestTopicPartition,
 	out *kmsg.OffsetForLeaderEpochResponseTopicPartition,
 ) kerr.Code {
-	p, code := b.replicaAtEpoch(topic, query.Partition, query.CurrentLeaderEpoch, true)
+	p, code := b.replicaAtEpoch(b.hostedTopic(topic), query.Partition, query.CurrentLeaderEpoch, true)
 	if code != kerr.None {
 		return code
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
@@ -24,9 +25,8 @@ func (b *Broker) serveDescribeTopicPartitions(r *wire.Request, req *kmsg.Describ
 	limit := min(b.cfg.Node.Int(setting.MaxRequestPartitionSizeLimit), int(req.ResponsePartitionLimit))
 	// Leaders and replicas are described as in version 13 of Metadata.
 	pg := &topicPage{
-		metadataView: metadataView{
-			img: b.Image(), listener: r.Conn.Listener, version: 13, client: b.permissions(r),
-		},
+		metadataView:   metadataView{img: b.Image(), listener: r.Conn.Listener, version: 13},
+		client:         b.permissions(r),
 		partitionsLeft: max(limit, 1),
 		resp:           resp,
 	}
@@ -53,6 +53,7 @@ func isValidCursor(req *kmsg.DescribeTopicPartitionsRequest) bool {
 // topicPage is a DescribeTopicPartitions response that is being filled.
 type topicPage struct {
 	metadataView
+	client          authorizer.Session
 	partitionsLeft  int    // partitions that still fit
 	cursorTopic     string // with cursorPartition, where the request's cursor points
 	cursorPartition int32
@@ -141,10 +142,11 @@ func (p *topicPage) addTopic(name string, t *meta.Topic) bool {
 func (p *topicPage) partition(n int32, m *meta.Partition) kmsg.DescribeTopicPartitionsResponseTopicPartition {
 	o := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
 	o.Partition, o.LeaderEpoch = n, m.LeaderEpoch
-	o.LeaderID, o.ErrorCode = p.leader(m)
+	leader, code := p.leader(m)
+	o.LeaderID, o.ErrorCode = leader, int16(code)
 	o.Replicas, o.ISR = meta.ConvertIDs[int32](m.Replicas), meta.ConvertIDs[int32](m.ISR)
 	o.EligibleLeaderReplicas = meta.ConvertIDs[int32](m.ELR)
 	o.LastKnownELR = meta.ConvertIDs[int32](m.LastKnownELR)
-	o.OfflineReplicas = p.offlineReplicas(m)
+	o.OfflineReplicas = meta.ConvertIDs[int32](p.appendOfflineReplicas(nil, m))
 	return o
 }

@@ -94,7 +94,7 @@ func (b *Broker) addPurgedEnd(
 	if _, asked := montag.Get(&query.UnknownTags, montag.PurgedEnd); !asked || out.ErrorCode != 0 {
 		return
 	}
-	p, code := b.replicaAtEpoch(topic, query.Partition, query.CurrentLeaderEpoch, true)
+	p, code := b.replicaAtEpoch(b.hostedTopic(topic), query.Partition, query.CurrentLeaderEpoch, true)
 	out.ErrorCode = int16(code)
 	if code == kerr.None {
 		montag.Set(&out.UnknownTags, montag.PurgedEnd, []int64{int64(p.PurgedEnd())})

@@ -55,23 +55,28 @@ func (r *Request) BusyTime() time.Duration {
 // applyRequestQuota charges the request to its client's request quota. If the client must be throttled, it
 // sets the throttle time in resp and mutes the connection.
 func (r *Request) applyRequestQuota(resp kmsg.Response) {
-	q := r.Conn.srv.cfg.Quotas
-	if q == nil || r.Conn.table.isController {
-		return
-	}
 	throttled, ok := resp.(kmsg.ThrottleResponse)
 	if !ok {
 		return
 	}
-	ms, _ := throttled.Throttle() // A forwarded request already has the controller's throttle time.
-	d := max(q.RecordRequestTime(r, r.BusyTime()), time.Duration(ms)*time.Millisecond)
-	if d <= 0 {
-		return
-	}
+	forwardedMs, _ := throttled.Throttle() // A forwarded request already has the controller's throttle time.
+	ms := r.ChargeRequestQuota(forwardedMs)
 	if set, ok := resp.(kmsg.SetThrottleResponse); ok {
-		set.SetThrottle(int32(d.Milliseconds()))
+		set.SetThrottle(ms)
 	}
+}
+
+// ChargeRequestQuota charges the request to its client's request quota, and returns the throttle time for the
+// reply, which is at least leastMs. It mutes the connection for that time. Reply calls it, so only a handler
+// that encodes its own reply needs to.
+func (r *Request) ChargeRequestQuota(leastMs int32) (throttleMs int32) {
+	q := r.Conn.srv.cfg.Quotas
+	if q == nil || r.Conn.table.isController {
+		return leastMs
+	}
+	d := max(q.RecordRequestTime(r, r.BusyTime()), time.Duration(leastMs)*time.Millisecond)
 	r.Mute(d)
+	return int32(d.Milliseconds())
 }
 
 // waitWhileMuted does nothing unless the connection is muted. If it is, it sends the replies so far and waits

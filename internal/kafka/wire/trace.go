@@ -46,6 +46,45 @@ func (t *Trace) Response(resp kmsg.Response) {
 	}
 }
 
+// CodeCounts collects the error codes of a reply that its handler encodes itself.
+type CodeCounts struct {
+	successes int
+	refusals  []countedRefusal // one for each distinct code
+}
+
+type countedRefusal struct {
+	requests.Refusal
+	count int64
+}
+
+// Add counts a code. For the first error with each code, it calls resource to name what was refused.
+func (c *CodeCounts) Add(code kerr.Code, resource func() string) {
+	if code == kerr.None {
+		c.successes++
+		return
+	}
+	c.addError(code, resource)
+}
+
+func (c *CodeCounts) addError(code kerr.Code, resource func() string) {
+	for i := range c.refusals {
+		if c.refusals[i].Code == code {
+			c.refusals[i].count++
+			return
+		}
+	}
+	c.refusals = append(c.refusals, countedRefusal{requests.Refusal{Code: code, Resource: resource()}, 1})
+}
+
+// Count counts all codes of a reply. Like Response, it logs each code at most once.
+func (t *Trace) Count(codes *CodeCounts) {
+	t.Succeeded(codes.successes)
+	for _, r := range codes.refusals {
+		t.Refused(r.Refusal)
+		t.srv.cfg.Metrics.Requests[t.api].Code(r.Code).Add(r.count - 1)
+	}
+}
+
 // AlsoTimeAs adds the request's durations to those of a subset of its API, such as the fetches of followers.
 // It must be called before the reply is finished.
 func (r *Request) AlsoTimeAs(subset *requests.Times) { r.timer.Subset = subset }

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"math"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -101,4 +102,27 @@ func BenchmarkProduceTrace(b *testing.B) {
 			}
 		})
 	}
+}
+
+func TestCodeCountsCountEveryCodeAndLogItOnce(t *testing.T) {
+	inMemory(t, func(t *testing.T, f *fixture) {
+		c := f.dial()
+		c.send(frame(keyHandOver, 0, 1, nil))
+		r := <-f.unanswered
+		var codes CodeCounts
+		for i, code := range []kerr.Code{0, kerr.ListenerNotFound, 0, kerr.ListenerNotFound, kerr.ListenerNotFound} {
+			codes.Add(code, func() string { return "orders-" + strconv.Itoa(i) })
+		}
+		trace := r.Trace()
+		trace.Count(&codes)
+		r.ReplyRaw(func(b []byte) []byte { return b })
+		c.readReply(1)
+		m := &f.cfg.Metrics.Requests[keyHandOver]
+		if none, refused := m.Code(kerr.None).Load(), m.Code(kerr.ListenerNotFound).Load(); none != 2 || refused != 3 {
+			t.Errorf("%d successes and %d errors, want 2 and 3", none, refused)
+		}
+		if logs := f.logs.String(); strings.Count(logs, "orders-") != 1 || !strings.Contains(logs, "orders-1") {
+			t.Errorf("the log should name only the first partition:\n%s", logs)
+		}
+	})
 }

@@ -20,12 +20,43 @@ import (
 // It uses reflection, because kmsg gives these fields the same names in all APIs. So a new API or a new
 // refusal is counted without any work by its handler.
 func (m *Metrics) CountResponse(resp kmsg.Response) []Refusal {
+	if n, ok := countIfAllSucceeded(resp); ok {
+		m.Code(kerr.None).Add(int64(n))
+		return nil
+	}
 	w := walk{metrics: m, api: kmsg.Key(resp.Key())}
 	for _, path := range codePathsOf(resp) {
 		w.visit(reflect.ValueOf(resp).Elem(), path)
 	}
 	m.Code(kerr.None).Add(w.successes)
 	return w.refusals
+}
+
+// countIfAllSucceeded counts the codes of a frequent response that has one for each partition, without
+// reflection. It returns false for other responses, and if any code is an error.
+func countIfAllSucceeded(resp kmsg.Response) (n int, ok bool) {
+	var codes int16 // the bits of all codes
+	switch resp := resp.(type) {
+	case *kmsg.ListOffsetsResponse:
+		for i := range resp.Topics {
+			partitions := resp.Topics[i].Partitions
+			for j := range partitions {
+				codes |= partitions[j].ErrorCode
+			}
+			n += len(partitions)
+		}
+	case *kmsg.OffsetCommitResponse:
+		for i := range resp.Topics {
+			partitions := resp.Topics[i].Partitions
+			for j := range partitions {
+				codes |= partitions[j].ErrorCode
+			}
+			n += len(partitions)
+		}
+	default:
+		return 0, false
+	}
+	return n, codes == 0
 }
 
 // codePath leads from a response to a field with an error code. Each element is the index of a field in its

@@ -32,6 +32,25 @@ func TestEveryCodeOfAVersionIsCountedOnce(t *testing.T) {
 	}
 }
 
+func TestSuccessesOfEachPartitionAreCounted(t *testing.T) {
+	for _, resp := range []kmsg.Response{
+		&kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{
+			{Partitions: make([]kmsg.ListOffsetsResponseTopicPartition, 2)},
+			{Partitions: make([]kmsg.ListOffsetsResponseTopicPartition, 3)},
+		}},
+		&kmsg.OffsetCommitResponse{Topics: []kmsg.OffsetCommitResponseTopic{
+			{Partitions: make([]kmsg.OffsetCommitResponseTopicPartition, 2)},
+			{Partitions: make([]kmsg.OffsetCommitResponseTopicPartition, 3)},
+		}},
+	} {
+		var m Metrics
+		refusals := m.CountResponse(resp)
+		if got := maps.Collect(m.Codes); !maps.Equal(got, map[kerr.Code]int64{kerr.None: 5}) || len(refusals) != 0 {
+			t.Errorf("%T: counted %v, and would log %v", resp, got, refusals)
+		}
+	}
+}
+
 // fail gives every list of a response one item, and sets every error code.
 func fail(item reflect.Value) {
 	for field, value := range item.Fields() {
