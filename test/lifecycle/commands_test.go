@@ -53,6 +53,16 @@ var (
 	promoteBack   = printed("mirror", "Switch back", "mirror promote")
 )
 
+// initOptions keep records for 90 days, and enforce that within seconds. Small internal topics save CPU time.
+var initOptions = []string{
+	"--schema-registry",
+	"--override log.retention.hours=2160",
+	"--override log.initial.task.delay.ms=1000",
+	"--override log.retention.check.interval.ms=2000",
+	"--override offsets.topic.num.partitions=4",
+	"--override transaction.state.log.num.partitions=4",
+}
+
 var allCommands []command
 
 // command refers to a line of a how-to page. Like a reader, the test may set shell variables, put its own names
@@ -124,7 +134,10 @@ func (c command) text() (string, error) {
 }
 
 func TestEveryCommandIsInTheManual(t *testing.T) {
-	for _, c := range allCommands {
+	withOptions := []command{
+		initCluster.with(initOptions...), addNode.with("--voter"), takeBackup.with("--start-over '.*'"),
+	}
+	for _, c := range slices.Concat(allCommands, withOptions) {
 		if _, err := c.text(); err != nil {
 			t.Error(err)
 		}

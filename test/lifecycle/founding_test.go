@@ -14,16 +14,6 @@ import (
 
 const day = 24 * time.Hour
 
-// initOptions keep records for 90 days, and enforce that within seconds. Small internal topics save CPU time.
-var initOptions = []string{
-	"--schema-registry",
-	"--override log.retention.hours=2160",
-	"--override log.initial.task.delay.ms=1000",
-	"--override log.retention.check.interval.ms=2000",
-	"--override offsets.topic.num.partitions=4",
-	"--override transaction.state.log.num.partitions=4",
-}
-
 // begin starts the cluster and its applications.
 func (l *life) begin(binary string) {
 	s := l.newSite("cluster", "kafka", 3, binary)
