@@ -22,6 +22,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/transport"
 )
 
@@ -101,10 +102,10 @@ type Client struct {
 	// callLock is a mutex that can be awaited in a select: sending locks it, and receiving unlocks it. It is
 	// held for the whole of a call, and guards all fields below.
 	callLock chan struct{}
-	conn     *conn         // nil while disconnected
-	addr     string        // the last address that Config.Addr returned
-	backoff  time.Duration // the pause after the last failure; 0 after a success
-	retryAt  time.Time     // when that pause ends
+	conn     *conn     // nil while disconnected
+	addr     string    // the last address that Config.Addr returned
+	failures int       // in a row; 0 after a success
+	retryAt  time.Time // when the pause after the last failure ends
 	// probeSASL makes the next connection ask whether the listener requires SASL. It is set when a connection
 	// was closed at its first request, which is what such a listener does, without saying why.
 	probeSASL bool
@@ -183,8 +184,9 @@ func (c *Client) runCall(ctx context.Context, key int16, attempt func() error) e
 	case ctx.Err() != nil:
 		err = ctx.Err()
 	default:
-		c.backoff = min(max(2*c.backoff, minBackoff), c.cfg.MaxBackoff)
-		c.retryAt = time.Now().Add(c.backoff)
+		c.failures++
+		backoff := clock.Backoff{First: min(minBackoff, c.cfg.MaxBackoff), Max: c.cfg.MaxBackoff}
+		c.retryAt = time.Now().Add(backoff.Pause(c.failures))
 	}
 	return fmt.Errorf("%s to %s: %w", kmsg.NameForKey(key), cmp.Or(c.addr, "an unknown address"), err)
 }
@@ -233,7 +235,7 @@ func (c *Client) finishExchange(resp kmsg.Response, body []byte, err error) erro
 	}
 	switch {
 	case err == nil:
-		c.backoff = 0
+		c.failures = 0
 		c.recordOutcome(refusesAll(resp))
 	case c.conn.answered || errors.Is(err, context.Canceled):
 		c.disconnect()
@@ -264,14 +266,14 @@ func (c *Client) connect(ctx context.Context) error {
 			c.rotation.Advance()
 		}
 		c.disconnect()
-		c.addr, c.backoff = addr, 0
+		c.addr, c.failures = addr, 0
 	}
 	if c.conn != nil && ctx.Err() == nil { // A round trip with an ended context would close the connection.
 		if err := c.renewOrCheckConn(ctx); err != nil {
 			return err
 		}
 	}
-	if c.backoff > 0 {
+	if c.failures > 0 {
 		select {
 		case <-time.After(time.Until(c.retryAt)):
 		case <-ctx.Done():

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/format/montag"
 	"github.com/kalda/kalda/internal/security/onbehalf"
 	"github.com/kalda/kalda/internal/version"
 )
@@ -29,7 +30,7 @@ func (c *conn) delegate(ctx context.Context, user onbehalf.Client) error {
 		Version: firstWithTags, ClientSoftwareName: "kalda", ClientSoftwareVersion: version.Number,
 	}
 	sent := user.Encode()
-	req.UnknownTags.Set(onbehalf.Tag, sent)
+	req.UnknownTags.Set(montag.OnBehalfOf, sent)
 	body, err := c.roundTrip(ctx, req, false)
 	if err != nil {
 		return err
@@ -38,10 +39,7 @@ func (c *conn) delegate(ctx context.Context, user onbehalf.Client) error {
 	if err := DecodeResponse(resp, body); err != nil {
 		return err
 	}
-	resp.UnknownTags.Each(func(tag uint32, field []byte) {
-		if tag == onbehalf.Tag {
-			c.delegated = bytes.Equal(field, sent)
-		}
-	})
+	repeated, found := montag.Lookup(&resp.UnknownTags, montag.OnBehalfOf)
+	c.delegated = found && bytes.Equal(repeated, sent)
 	return nil
 }

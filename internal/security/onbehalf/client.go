@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kbin"
 
-	"github.com/kalda/kalda/internal/format/montag"
 	"github.com/kalda/kalda/internal/format/principal"
 )
 
@@ -15,9 +14,6 @@ type Client struct {
 	Principal principal.Principal
 	Host      netip.Addr
 }
-
-// Tag is the tagged field of ApiVersions that holds a Client.
-const Tag = montag.OnBehalfOf
 
 // Encode returns the principal as compact bytes, followed by the address.
 func (c Client) Encode() []byte {
