@@ -9,20 +9,22 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 // poll calls done until it returns true or an error.
 func poll(timeout time.Duration, what string, done func() (bool, error)) error {
 	deadline := time.Now().Add(timeout)
-	for pause := time.Millisecond; ; pause = min(2*pause, 200*time.Millisecond) {
+	backoff := clock.Backoff{First: time.Millisecond, Max: 200 * time.Millisecond}
+	for attempt := 1; ; attempt++ {
 		if ok, err := done(); ok || err != nil {
 			return err
 		}
 		if time.Now().After(deadline) {
 			return fmt.Errorf("waited %v for %s", timeout, what)
 		}
-		time.Sleep(pause)
+		time.Sleep(backoff.Pause(attempt))
 	}
 }
 
