@@ -64,8 +64,8 @@ func (v *metadataView) reachableReplicas(replicas []meta.NodeID) []meta.NodeID {
 	return slices.DeleteFunc(slices.Clone(replicas), isUnreachable)
 }
 
-// appendOfflineReplicas appends the replicas whose broker is unregistered, fenced or without this listener, or
-// whose log directory has failed.
+// appendOfflineReplicas appends the replicas whose broker is unregistered, fenced or without this listener,
+// or whose log directory has failed.
 func (v *metadataView) appendOfflineReplicas(list []meta.NodeID, p *meta.Partition) []meta.NodeID {
 	for i, id := range p.Replicas {
 		k := v.reachableBroker(id)
