@@ -227,6 +227,8 @@ func TestRightsFollowReferences(t *testing.T) {
 			consumer.want(1, request, "200")
 			stranger.want(1, request, "403")
 		}
+		consumer.want(1, "GET /schemas/ids/4?subject=other", `200 {"subject":"orders-value","version":1,`)
+		consumer.want(1, "GET /schemas/ids/2?subject=money", `200 {"guid":`)
 		consumer.want(1, "GET /subjects", `200 ["orders-value"]`)
 		consumer.want(1, "GET /subjects/money/versions/1/referencedby", "200 [4]")
 		consumer.want(1, "POST /subjects/money/versions"+money, "403")

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 	"strconv"
@@ -11,7 +12,12 @@ import (
 )
 
 func (q *request) getByID() (any, error) {
-	answer := func(s *subjects.State) (any, error) { return q.showBody(s, q.versionsOfID(s)) }
+	answer := func(s *subjects.State) (any, error) {
+		if !q.query.Has("subject") {
+			return q.showBody(s, q.versionsOfID(s), false)
+		}
+		return q.showBody(s, q.closestFirst(s, q.versionsOfID(s)), true)
+	}
 	if q.flag("fetchMaxId") {
 		return q.read(answer)
 	}
@@ -23,7 +29,34 @@ func (q *request) getByGUID() (any, error) {
 	if !ok {
 		return nil, q.errNoSchema()
 	}
-	return q.readCurrent(func(s *subjects.State) (any, error) { return q.showBody(s, s.WithGUID(guid)) })
+	return q.readCurrent(func(s *subjects.State) (any, error) {
+		return q.showBody(s, q.closestFirst(s, s.WithGUID(guid)), false)
+	})
+}
+
+// askedSubject returns the parameter subject in the path's context. Without one, it returns that context.
+func (q *request) askedSubject() string { return subjects.Qualify(q.context, q.query.Get("subject")) }
+
+// closestFirst orders a schema's versions by how well they fit the asked subject. That matters for a guid,
+// which is the same in all contexts even if its references name different schemas there.
+func (q *request) closestFirst(s *subjects.State, versions iter.Seq[*subjects.Version],
+) iter.Seq[*subjects.Version] {
+	asked := s.Resolve(q.askedSubject())
+	askedContext, askedName := subjects.Split(asked)
+	distance := func(v *subjects.Version) int {
+		switch context, name := subjects.Split(v.Subject); {
+		case v.Subject == asked:
+			return 0
+		case name == askedName && askedContext == subjects.DefaultContext: // See State.Locate.
+			return 1
+		case context == askedContext:
+			return 2
+		}
+		return 3
+	}
+	return slices.Values(slices.SortedFunc(versions, func(a, b *subjects.Version) int {
+		return cmp.Or(distance(a)-distance(b), cmp.Compare(a.Subject, b.Subject), cmp.Compare(b.Version, a.Version))
+	}))
 }
 
 func (q *request) errNoSchema() error {
@@ -35,7 +68,7 @@ func (q *request) versionsOfID(s *subjects.State) iter.Seq[*subjects.Version] {
 	if err != nil {
 		id = -1 // No schema has it.
 	}
-	subject := s.Resolve(subjects.Qualify(q.context, q.query.Get("subject")))
+	subject := s.Resolve(q.askedSubject())
 	return s.WithID(int32(id), s.Locate(int32(id), subject))
 }
 
@@ -54,13 +87,26 @@ func (q *request) firstReadable(versions iter.Seq[*subjects.Version]) (*subjects
 	return nil, q.errNoSchema()
 }
 
-func (q *request) showBody(s *subjects.State, versions iter.Seq[*subjects.Version]) (any, error) {
+// showBody answers a look-up by id or guid. Some clients seek references in the context of the answer's
+// subject, and others in the context that they asked for. So an answer from another context qualifies them.
+func (q *request) showBody(s *subjects.State, versions iter.Seq[*subjects.Version], withSubject bool,
+) (any, error) {
 	v, err := q.readableSchema(s, versions)
 	if err != nil {
 		return nil, err
 	}
 	answer, err := q.show(s, v)
 	*answer = schemaAnswer{GUID: answer.GUID, Body: answer.Body}
+	if withSubject && q.mayRead(v.Subject) {
+		answer.Subject, answer.Version = v.Subject, v.Version
+	}
+	context, _ := subjects.Split(v.Subject)
+	if asked, _ := subjects.Split(q.askedSubject()); asked != context {
+		answer.References = slices.Clone(v.References)
+		for i, ref := range v.References {
+			answer.References[i].Subject = subjects.Absolute(subjects.Sibling(v.Subject, ref.Subject))
+		}
+	}
 	if q.flag("fetchMaxId") {
 		answer.MaxID = s.MaxID(v.Subject)
 	}

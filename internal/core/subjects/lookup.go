@@ -77,6 +77,16 @@ func sortedReferences(references []schemalog.Reference) []schemalog.Reference {
 	})
 }
 
+// referenceTargets returns a subject's references so that neither their order nor their spelling matters.
+// A client may send them back with the context that a look-up by id has added.
+func referenceTargets(subject string, references []schemalog.Reference) []schemalog.Reference {
+	targets := slices.Clone(references)
+	for i, ref := range targets {
+		targets[i].Subject = Sibling(subject, ref.Subject)
+	}
+	return sortedReferences(targets)
+}
+
 // Lookup returns the subject's version that has the request's schema.
 func (s *State) Lookup(p Parser, r Request, withDeleted bool) (*Version, error) {
 	versions, err := s.Versions(r.Subject, withDeleted)
@@ -172,9 +182,9 @@ func (c *candidate) texts() []string {
 // change them. An Avro schema may also come without any: a generated class has them written out.
 func (s *State) findByStructure(p Parser, c *candidate, versions []*Version) (*Version, error) {
 	if writtenOut := c.Type == "" && len(c.References) == 0; !writtenOut {
-		references := sortedReferences(c.References)
+		references := referenceTargets(c.Subject, c.References)
 		versions = slices.DeleteFunc(versions, func(v *Version) bool {
-			return !slices.Equal(sortedReferences(v.References), references)
+			return !slices.Equal(referenceTargets(v.Subject, v.References), references)
 		})
 	}
 	if len(versions) == 0 {

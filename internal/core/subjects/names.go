@@ -38,6 +38,9 @@ func Qualify(context, subject string) string {
 // Sibling returns the subject that a reference or an alias in another subject means.
 func Sibling(of, subject string) string { return Qualify(contextOf(of), subject) }
 
+// Absolute returns a name that means the subject in every context. It spells out even the default context.
+func Absolute(subject string) string { return ":" + contextOf(subject) + ":" + nameOf(subject) }
+
 // IsScope reports whether a subject stands for the whole registry or a whole context, as it may for settings.
 func IsScope(subject string) bool { return nameOf(subject) == "" }
 

@@ -57,7 +57,7 @@ func (s *State) contextDifferences() (list []Difference) {
 		scope := Qualify(context, "")
 		list = append(list, Difference{
 			scope, "Kalda does not search this context for a subject that a client names without a context",
-			"Deserializers are not affected. Give serializers the context, in their URL or the subject's name.",
+			"Give serializers the context, in their URL or the subject's name. Deserializers other than Java's need it in their URL if a referenced schema has references too.",
 		})
 		own, _ := s.OwnConfig(scope)
 		inherited := slices.DeleteFunc(slices.Sorted(maps.Keys(defaults)), func(name string) bool {

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kalda/kalda/internal/access"
@@ -134,6 +135,11 @@ func (r *Registry) Version(ctx context.Context, subject string, version int32) (
 		return client.Schema{}, errDenied
 	}
 	r.allowReferences(subject, found)
+	for i, to := range found.References { // A page links to them.
+		if !strings.HasPrefix(to.Subject, ":.") {
+			found.References[i].Subject = subjects.Sibling(found.Subject, to.Subject)
+		}
+	}
 	return found, err
 }
 
@@ -151,7 +157,7 @@ func (r *Registry) allowReferences(subject string, shown client.Schema) {
 // ByID implements serde.Registry.
 func (r *Registry) ByID(ctx context.Context, id int32, subject string) (client.Schema, error) {
 	return call(ctx, r, func(ctx context.Context) (client.Schema, error) {
-		if err := r.authorizeID(ctx, id); err != nil {
+		if err := r.authorizeID(ctx, id, subject); err != nil {
 			return client.Schema{}, err
 		}
 		found, err := r.client.ByID(ctx, id, subject)
@@ -160,12 +166,12 @@ func (r *Registry) ByID(ctx context.Context, id int32, subject string) (client.S
 	})
 }
 
-// authorizeID allows an id if the user may see one of its subjects.
-func (r *Registry) authorizeID(ctx context.Context, id int32) error {
+// authorizeID allows an id if the user may see one of its subjects, in the context where ByID finds it.
+func (r *Registry) authorizeID(ctx context.Context, id int32, subject string) error {
 	if r.restricted == nil {
 		return nil
 	}
-	names, err := r.client.SubjectsOf(ctx, id)
+	names, err := r.client.SubjectsOf(ctx, id, subject)
 	if err == nil && len(slices.DeleteFunc(names, r.hides)) == 0 {
 		return errDenied
 	}
@@ -174,10 +180,12 @@ func (r *Registry) authorizeID(ctx context.Context, id int32) error {
 
 // ByGUID implements serde.Registry. The reply names no subject, so only a user who may see all gets it from
 // an outside registry.
-func (r *Registry) ByGUID(ctx context.Context, guid string) (client.Schema, error) {
+func (r *Registry) ByGUID(ctx context.Context, guid, subject string) (client.Schema, error) {
 	if r.restricted != nil {
 		message := fmt.Sprintf("A look-up by guid needs the READ permission on topic %s.", schemalog.Topic)
 		return client.Schema{}, &client.Error{Status: http.StatusForbidden, Message: message}
 	}
-	return call(ctx, r, func(ctx context.Context) (client.Schema, error) { return r.client.ByGUID(ctx, guid) })
+	return call(ctx, r, func(ctx context.Context) (client.Schema, error) {
+		return r.client.ByGUID(ctx, guid, subject)
+	})
 }

@@ -36,20 +36,23 @@ type Reference struct {
 
 // ByID returns the schema with an id. The subject may be empty; it helps the registry to find the context.
 func (c *Client) ByID(ctx context.Context, id int32, subject string) (Schema, error) {
-	path := fmt.Sprintf("/schemas/ids/%d", id)
-	if subject != "" {
-		path += "?subject=" + url.QueryEscape(subject)
-	}
-	s, err := c.getSchema(ctx, path)
+	s, err := c.getSchema(ctx, fmt.Sprintf("/schemas/ids/%d", id)+subjectParameter("?", subject))
 	s.ID = id
 	return s, err
 }
 
-// ByGUID returns the schema with a guid.
-func (c *Client) ByGUID(ctx context.Context, guid string) (Schema, error) {
-	s, err := c.getSchema(ctx, "/schemas/guids/"+escape(guid))
+// ByGUID returns the schema with a guid. The subject is as for ByID.
+func (c *Client) ByGUID(ctx context.Context, guid, subject string) (Schema, error) {
+	s, err := c.getSchema(ctx, "/schemas/guids/"+escape(guid)+subjectParameter("?", subject))
 	s.GUID = guid
 	return s, err
+}
+
+func subjectParameter(separator, subject string) string {
+	if subject == "" {
+		return ""
+	}
+	return separator + "subject=" + url.QueryEscape(subject)
 }
 
 // Version returns a version of a subject. A number also finds a soft-deleted version, because the schemas of
@@ -68,9 +71,10 @@ func (c *Client) getSchema(ctx context.Context, path string) (Schema, error) {
 	return s, err
 }
 
-// SubjectsOf returns the subjects that hold an id, including soft-deleted ones.
-func (c *Client) SubjectsOf(ctx context.Context, id int32) ([]string, error) {
-	return get[[]string](ctx, c, fmt.Sprintf("/schemas/ids/%d/subjects?deleted=true", id))
+// SubjectsOf returns the subjects that hold an id, including soft-deleted ones. The subject is as for ByID.
+func (c *Client) SubjectsOf(ctx context.Context, id int32, subject string) ([]string, error) {
+	path := fmt.Sprintf("/schemas/ids/%d/subjects?deleted=true", id)
+	return get[[]string](ctx, c, path+subjectParameter("&", subject))
 }
 
 // VersionsOf returns the subject and version of each use of an id, including soft-deleted ones.

@@ -31,7 +31,7 @@ func TestCalls(t *testing.T) {
 	ctx := t.Context()
 	for _, pair := range [][2]string{
 		{fmt.Sprint(c.ByID(ctx, 7, "a&b")), "{ 0 7  AVRO s [{n r 2}]} <nil>"},
-		{fmt.Sprint(c.ByGUID(ctx, "g")), "g JSON s []} <nil>"},
+		{fmt.Sprint(c.ByGUID(ctx, "g", "")), "g JSON s []} <nil>"},
 		{fmt.Sprint(c.Version(ctx, "a/b", 3)), "{a/b 3 7  AVRO s []} <nil>"},
 		{fmt.Sprint(c.Version(ctx, "a", Latest)), "answered 40401: none"},
 		{fmt.Sprint(c.Versions(ctx, "..")), "[1 3] <nil>"},

@@ -146,7 +146,7 @@ func (d *Decoder) fetch(ctx context.Context, key schemaKey) *entry {
 	if key.id != 0 {
 		found, err = d.registry.ByID(ctx, key.id, key.subject)
 	} else {
-		found, err = d.registry.ByGUID(ctx, key.String())
+		found, err = d.registry.ByGUID(ctx, key.String(), key.subject)
 	}
 	if err != nil {
 		d.misses[key.subject]++

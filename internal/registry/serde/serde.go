@@ -38,7 +38,7 @@ var (
 // Registry is the part of client.Client that this package uses.
 type Registry interface {
 	ByID(ctx context.Context, id int32, subject string) (client.Schema, error)
-	ByGUID(ctx context.Context, guid string) (client.Schema, error)
+	ByGUID(ctx context.Context, guid, subject string) (client.Schema, error)
 	Version(ctx context.Context, subject string, version int32) (client.Schema, error)
 }
 

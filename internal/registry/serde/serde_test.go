@@ -34,7 +34,7 @@ func (r *fakeRegistry) ByID(ctx context.Context, id int32, _ string) (client.Sch
 	return r.Version(ctx, "none", 1)
 }
 
-func (r *fakeRegistry) ByGUID(ctx context.Context, guid string) (client.Schema, error) {
+func (r *fakeRegistry) ByGUID(ctx context.Context, guid, _ string) (client.Schema, error) {
 	return r.Version(ctx, guid, 1)
 }
 
