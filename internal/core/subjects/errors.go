@@ -1,6 +1,9 @@
 package subjects
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+)
 
 // Code is an error code of Confluent's API. Its first three digits are the HTTP status.
 type Code int
@@ -56,4 +59,9 @@ func (e *Error) Error() string { return e.Message }
 
 func errNoSubject(subject string) error {
 	return SubjectNotFound.Errorf("Subject '%s' not found.", subject)
+}
+
+func isTimeout(err error) bool {
+	refusal, ok := errors.AsType[*Error](err)
+	return ok && refusal.Code == Timeout
 }

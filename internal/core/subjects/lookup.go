@@ -3,7 +3,6 @@ package subjects
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"slices"
 
 	"github.com/kalda/kalda/internal/format/schemalog"
@@ -208,7 +207,7 @@ func (s *State) findByForm(
 			continue
 		}
 		text, err := form(source)
-		if refusal, ok := errors.AsType[*Error](err); ok && refusal.Code == Timeout {
+		if isTimeout(err) {
 			return nil, err
 		}
 		if err == nil && text == want {

@@ -34,7 +34,7 @@ func (s *State) planRegister(p Parser, r Request, mustFit []*Version) (*Version,
 	}
 	importing := s.Mode(r.Subject) == modeImport
 	if importing && r.ID > 0 {
-		return s.planImport(r)
+		return s.planImport(p, r)
 	}
 	live, newest := s.versionsOf(r.Subject, false), s.Newest(r.Subject, false)
 	r.Canonicalize()
@@ -99,6 +99,9 @@ func (s *State) identify(p Parser, c *candidate) (Version, error) {
 			len(v.Metadata) != len(c.Metadata) || len(v.RuleSet) != len(c.RuleSet)
 	})
 	v, err := s.findAmong(p, c, deleted, c.matchesAttributes)
+	if v == nil && err == nil {
+		v, err = s.respelledInContext(p, c)
+	}
 	if v != nil {
 		return *v, nil
 	}
@@ -112,9 +115,13 @@ func (s *State) nextVersion(subject string) int32 {
 	return 1
 }
 
-// planImport stores a schema under the client's id and version, without parsing it.
-func (s *State) planImport(r Request) (*Version, []schemalog.Record, error) {
-	if err := r.validate(); err != nil {
+// planImport stores a schema under the client's id and version, even if it cannot be parsed.
+func (s *State) planImport(p Parser, r Request) (*Version, []schemalog.Record, error) {
+	err := r.validate()
+	if err == nil {
+		r.Body, err = s.importedBody(p, r)
+	}
+	if err != nil {
 		return nil, nil, err
 	}
 	if old, ok := s.retired.Get(indexKey(contextOf(r.Subject), r.ID)); ok && !old.Matches(&r.Body) {

@@ -20,10 +20,11 @@ type Version = schemalog.Schema
 // State is the registry at one offset. The zero value is empty. Any number of goroutines may read a State
 // while one applies records to a Copy of it.
 type State struct {
-	// Each key of these four ends with the version's subject and number.
+	// Each key of these five ends with the version's subject and number.
 	versions    index
 	byID        index // after the context and id
 	byGUID      index // after the digest, and again after a stored guid that differs
+	byWords     index // after the wordSum of the text, the digest, the context and the id
 	byReference index // after each subject and number that it refers to
 
 	// clashes holds the records that were skipped because their id named another schema, by subject and number.
@@ -56,7 +57,7 @@ func (s *State) Copy() *State {
 		versions: *s.versions.Copy(), byID: *s.byID.Copy(), byGUID: *s.byGUID.Copy(),
 		byReference: *s.byReference.Copy(), highestID: *s.highestID.Copy(), clashes: *s.clashes.Copy(),
 		configs: *s.configs.Copy(), modes: *s.modes.Copy(), spellings: *s.spellings.Copy(),
-		retired: *s.retired.Copy(),
+		retired: *s.retired.Copy(), byWords: *s.byWords.Copy(),
 	}
 }
 
@@ -207,12 +208,15 @@ func (s *State) remove(v *Version) {
 	}
 }
 
-// eachEntry visits a version's places in the indexes. The three usual keys share one string.
+// eachEntry visits a version's places in the indexes. The four usual keys share one string.
 func (s *State) eachEntry(v *Version, visit func(m *index, key string)) {
 	digest, id := v.Digest(), indexKey(contextOf(v.Subject), v.ID)
-	guidKey := string(digest[:]) + id + indexKey(v.Subject, v.Version)
+	words := wordSum(v.Text)
+	wordsKey := words + string(digest[:]) + id + indexKey(v.Subject, v.Version)
+	guidKey := wordsKey[len(words):]
 	idKey := guidKey[len(digest):]
 	versionKey := idKey[len(id):]
+	visit(&s.byWords, wordsKey)
 	visit(&s.byGUID, guidKey)
 	visit(&s.byID, idKey)
 	visit(&s.versions, versionKey)

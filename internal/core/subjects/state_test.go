@@ -60,7 +60,7 @@ func replayCompacted(log []schemalog.Record) *State {
 func dump(s *State) string {
 	return string(schemalog.Marshal([]any{
 		slices.Collect(s.All()), slices.Collect(s.highestID.Values()), slices.Collect(s.modes.Values()),
-		s.byID.Len(), s.byGUID.Len(), s.byReference.Len(), slices.Collect(s.retired.Values()),
+		s.byID.Len(), s.byGUID.Len(), s.byWords.Len(), s.byReference.Len(), slices.Collect(s.retired.Values()),
 	}))
 }
 

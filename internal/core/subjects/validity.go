@@ -44,6 +44,9 @@ func (s *State) checkNew(p Parser, c *candidate) error {
 			return nil
 		}
 	}
+	if same, err := s.respelledInContext(p, c); same != nil || err != nil {
+		return err
+	}
 	return InvalidSchema.Errorf("Invalid schema: %s", violations[0].Message)
 }
 
