@@ -87,7 +87,8 @@ func (q *request) planRegister(
 ) (*subjects.Version, []schemalog.Record, error) {
 	v, records, err := s.PlanRegister(q.parser(), r.Request)
 	refusal, refused := errors.AsType[*subjects.Error](err)
-	if !refused || refusal.Code != subjects.Incompatible || !q.flag("force") {
+	failedCheck := refused && refusal.Code == subjects.Incompatible || errors.Is(err, subjects.ErrNoVerdict)
+	if !failedCheck || !q.flag("force") {
 		return v, records, err
 	}
 	// Overriding the level takes the same permission as changing it.

@@ -3,12 +3,17 @@ package subjects
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/kalda/kalda/internal/format/schemalog"
 )
+
+// ErrNoVerdict means that the compatibility with a version is unknown, as when an import has stored a text that
+// cannot be parsed. It comes together with an *Error.
+var ErrNoVerdict = errors.New("cannot parse or compare the stored version")
 
 type level struct{ backward, forward, transitive, lenient bool }
 
@@ -86,8 +91,11 @@ func (s *State) compare(p Parser, l level, schema Source, v *Version) (reasons [
 	if err == nil && l.forward {
 		forward, err = p.CheckReads(old, schema)
 	}
-	if err != nil {
+	if isTimeout(err) {
 		return nil, fmt.Errorf("comparing with version %d: %w", v.Version, err)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w %d: %w. Delete that version, or register with force=true", ErrNoVerdict, v.Version, err)
 	}
 	for _, reason := range backward {
 		reasons = append(reasons, fmt.Sprintf("the new schema cannot read data of version %d: %s", v.Version, reason))
