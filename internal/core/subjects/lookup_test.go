@@ -96,3 +96,22 @@ func TestRegisterAfterATakeover(t *testing.T) {
 		}
 	}
 }
+
+func TestASkippedSpellingCanBeImported(t *testing.T) {
+	log, _ := new(State).PlanMode("", modeImport, false)
+	kept := Version{Subject: "kept", Version: 1, ID: 1, Body: schemalog.Body{Text: "a b"}}
+	skipped := Version{Subject: "skipped", Version: 3, ID: 1, Body: schemalog.Body{Text: "a  b"}}
+	s := replayCompacted(append(log, kept.Record()))
+	err := s.Apply(skipped.Record())
+	if err == nil || !strings.Contains(err.Error(), `version 3 of subject "skipped" is not served`) {
+		t.Errorf("got %v", err)
+	}
+	_, records, err := s.PlanRegister(wordLanguage{}, Request{Subject: "skipped", Version: 3, ID: 1, Body: skipped.Body})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Apply(records[0])
+	if v, err := s.Version("skipped", 3, false); err != nil || v.ID != 1 {
+		t.Errorf("got %v, %v", v, err)
+	}
+}

@@ -154,7 +154,8 @@ func (s *State) applySchema(key schemalog.Key, value []byte) error {
 	if known := first(s.withID(context, v.ID)); known != nil {
 		if known.Text != v.Text {
 			s.clashes.Set(at, v)
-			return fmt.Errorf("id %d already names another schema, in subject %q", v.ID, known.Subject)
+			return fmt.Errorf("version %d of subject %q is not served, because its id %d has another text in subject %q. If both spell one schema, import the version again",
+				v.Version, v.Subject, v.ID, known.Subject)
 		}
 		v.Text = known.Text // One copy serves all subjects.
 	}
