@@ -74,10 +74,14 @@ func (r *resolver) resolve(from string, references []schemalog.Reference) error 
 }
 
 func (s *State) referenced(from string, ref schemalog.Reference, withDeleted bool) (*Version, error) {
-	v, err := s.Version(Sibling(from, ref.Subject), ref.Version, withDeleted && ref.Version != Latest)
-	if err != nil {
-		return nil, InvalidSchema.Errorf("Invalid schema: the reference %q names version %d of subject '%s', which does not exist",
-			ref.Name, ref.Version, ref.Subject)
+	subject := Sibling(from, ref.Subject)
+	if v, err := s.Version(subject, ref.Version, withDeleted && ref.Version != Latest); err == nil {
+		return v, nil
 	}
-	return v, nil
+	why := "does not exist"
+	if _, err := s.Version(subject, ref.Version, true); err == nil {
+		why = "is deleted"
+	}
+	return nil, InvalidSchema.Errorf("Invalid schema: the reference %q names version %d of subject '%s', which %s",
+		ref.Name, ref.Version, ref.Subject, why)
 }
