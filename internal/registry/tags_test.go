@@ -1,0 +1,26 @@
+package registry
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/kalda/kalda/internal/registry/jsontree"
+)
+
+func FuzzTags(f *testing.F) {
+	f.Add("message A {\n  string s = 1 [(confluent.field_meta) = { doc: \"a; \\\"b\", tags: [\"PII\"] }];\n}\n")
+	f.Add("}\n}\n{\noption (confluent.file_meta).tags = \"")
+	f.Add(`{"fields":[{"name":"s","confluent:tags":["PII"]},{"name":"s"}]}`)
+	f.Add(`{"properties":{"s":{"confluent:tags":["PII"]}}} // comment`)
+	f.Fuzz(func(t *testing.T, text string) {
+		for found := range taggedStatements(text) {
+			if !strings.Contains(found.line, "tags") || !strings.Contains(text, found.line) {
+				t.Errorf("%q is no statement with tags", found.line)
+			}
+		}
+		tree, err := jsontree.ParseWithComments(text)
+		if err == nil && !keepsTaggedValues(tree, nil) && !strings.Contains(text, `\`) && !inlineTags().MatchString(text) {
+			t.Error("the text has tags that inlineTags misses")
+		}
+	})
+}
