@@ -55,7 +55,10 @@ func (q *request) closestFirst(s *subjects.State, versions iter.Seq[*subjects.Ve
 		return 3
 	}
 	return slices.Values(slices.SortedFunc(versions, func(a, b *subjects.Version) int {
-		return cmp.Or(distance(a)-distance(b), cmp.Compare(a.Subject, b.Subject), cmp.Compare(b.Version, a.Version))
+		contextOfA, _ := subjects.Split(a.Subject)
+		contextOfB, _ := subjects.Split(b.Subject)
+		return cmp.Or(distance(a)-distance(b), cmp.Compare(contextOfA, contextOfB), // The default context is first.
+			cmp.Compare(a.Subject, b.Subject), cmp.Compare(b.Version, a.Version))
 	}))
 }
 

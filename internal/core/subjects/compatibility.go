@@ -11,8 +11,8 @@ import (
 	"github.com/kalda/kalda/internal/format/schemalog"
 )
 
-// ErrNoVerdict means that the compatibility with a version is unknown, as when an import has stored a text that
-// cannot be parsed. It comes together with an *Error.
+// ErrNoVerdict means that the compatibility with a version is unknown, as when an import has stored a text
+// that cannot be parsed. It comes together with an *Error.
 var ErrNoVerdict = errors.New("cannot parse or compare the stored version")
 
 type level struct{ backward, forward, transitive, lenient bool }

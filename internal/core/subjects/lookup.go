@@ -25,6 +25,7 @@ type candidate struct {
 	sentVersion string
 	// unparsed is the parser's error, if any. Such a candidate can still be found by its bytes.
 	unparsed error
+	isLookup bool // as opposed to a registration or a check
 }
 
 // validate checks what needs no parser.
@@ -76,14 +77,16 @@ func sortedReferences(references []schemalog.Reference) []schemalog.Reference {
 	})
 }
 
-// referenceTargets returns a subject's references so that neither their order nor their spelling matters.
-// A client may send them back with the context that a look-up by id has added.
-func referenceTargets(subject string, references []schemalog.Reference) []schemalog.Reference {
-	targets := slices.Clone(references)
-	for i, ref := range targets {
-		targets[i].Subject = Sibling(subject, ref.Subject)
+// referenceTargets returns references of the candidate's subject in a form that ignores their order. A look-up
+// also ignores a context that they spell out, since the client may have got it with the schema of an id.
+func (c *candidate) referenceTargets(references []schemalog.Reference) []schemalog.Reference {
+	if c.isLookup {
+		references = slices.Clone(references)
+		for i, ref := range references {
+			references[i].Subject = Sibling(c.Subject, ref.Subject)
+		}
 	}
-	return sortedReferences(targets)
+	return sortedReferences(references)
 }
 
 // Lookup returns the subject's version that has the request's schema.
@@ -96,6 +99,7 @@ func (s *State) Lookup(p Parser, r Request, withDeleted bool) (*Version, error) 
 	if err != nil {
 		return nil, err
 	}
+	c.isLookup = true
 	v, err := s.find(p, c, versions)
 	hasAttributes := c.Metadata != nil || c.RuleSet != nil
 	if v == nil && err == nil && hasAttributes && s.applyConfig(c) == nil {
@@ -181,9 +185,9 @@ func (c *candidate) texts() []string {
 // change them. An Avro schema may also come without any: a generated class has them written out.
 func (s *State) findByStructure(p Parser, c *candidate, versions []*Version) (*Version, error) {
 	if writtenOut := c.Type == "" && len(c.References) == 0; !writtenOut {
-		references := referenceTargets(c.Subject, c.References)
+		references := c.referenceTargets(c.References)
 		versions = slices.DeleteFunc(versions, func(v *Version) bool {
-			return !slices.Equal(referenceTargets(v.Subject, v.References), references)
+			return !slices.Equal(c.referenceTargets(v.References), references)
 		})
 	}
 	if len(versions) == 0 {

@@ -42,10 +42,10 @@ func (s *State) respelledInContext(p Parser, c *candidate) (*Version, error) {
 
 // findRespelled returns the first version that differs from the candidate only in its spelling, or nil.
 func (s *State) findRespelled(p Parser, c *candidate, versions []*Version) (*Version, error) {
-	references := referenceTargets(c.Subject, c.References)
+	references := sortedReferences(c.References)
 	versions = slices.DeleteFunc(versions, func(v *Version) bool {
 		return v.Type != c.Type || !bytes.Equal(v.Metadata, c.Metadata) || !bytes.Equal(v.RuleSet, c.RuleSet) ||
-			!slices.Equal(referenceTargets(v.Subject, v.References), references)
+			!slices.Equal(sortedReferences(v.References), references)
 	})
 	if len(versions) == 0 {
 		return nil, nil
