@@ -77,8 +77,8 @@ func sortedReferences(references []schemalog.Reference) []schemalog.Reference {
 	})
 }
 
-// referenceTargets returns references of the candidate's subject in a form that ignores their order. A look-up
-// also ignores a context that they spell out, since the client may have got it with the schema of an id.
+// referenceTargets returns references of the candidate's subject in a form that ignores their order. A
+// look-up also ignores a context that they spell out, which the client may have got with an id's schema.
 func (c *candidate) referenceTargets(references []schemalog.Reference) []schemalog.Reference {
 	if c.isLookup {
 		references = slices.Clone(references)
