@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"crypto/sha256"
 	"encoding/json"
 	"regexp"
 	"strconv"
@@ -75,22 +76,30 @@ func (p parser) keepsProtobufTags(s *subjects.State, previous, next *subjects.Ve
 	return true, nil
 }
 
-// statement is a line of a Protobuf text, with the heading of the block around it.
-type statement struct{ heading, line string }
+// statement is a line of a Protobuf text, and its place.
+type statement struct {
+	scope [sha256.Size]byte // a digest of the headings of all blocks around it, since their names may be long
+	line  string
+}
 
 // taggedStatements counts the statements that have tags. A canonical text has one statement on each line.
 func taggedStatements(canonical string) map[statement]int {
 	tagged := map[statement]int{}
-	headings := []string{""}
+	scopes := make([][sha256.Size]byte, 1)
 	for line := range strings.Lines(canonical) {
 		line = strings.TrimSpace(line)
+		scope := scopes[len(scopes)-1]
 		if inlineTags().MatchString(line) {
-			tagged[statement{headings[len(headings)-1], line}]++
+			tagged[statement{scope, line}]++
 		}
-		if strings.HasSuffix(line, "{") {
-			headings = append(headings, line)
-		} else if line == "}" && len(headings) > 1 {
-			headings = headings[:len(headings)-1]
+		switch {
+		case strings.HasSuffix(line, "{"):
+			if !strings.HasPrefix(line, "oneof ") { // Its fields belong to the message.
+				scope = sha256.Sum256(append(scope[:], line...))
+			}
+			scopes = append(scopes, scope)
+		case line == "}" && len(scopes) > 1:
+			scopes = scopes[:len(scopes)-1]
 		}
 	}
 	return tagged
