@@ -227,6 +227,7 @@ func (c *change) renewAuthority() error {
 		if !c.Cluster.ZooKeeper {
 			c.sayf("Give the new %s to the administrators.", c.path(adminFile))
 		}
+		c.reportClientFiles()
 	case setup.StepSign:
 		if err := c.renew(); err != nil {
 			return err
@@ -234,11 +235,19 @@ func (c *change) renewAuthority() error {
 	case setup.StepRetire:
 		c.reportCopyStores()
 		c.sayf("%s now holds only the new authority.", c.path(trustFile))
+		c.reportClientFiles()
 		return c.putTrust()
 	}
 	c.sayf("Only when all have their files, run: %s",
 		c.signingCommand("--renew-authority "+c.Rotation.NextStep()))
 	return c.putTrust()
+}
+
+func (c *change) reportClientFiles() {
+	if !c.Cluster.ZooKeeper {
+		c.sayf("Saved profiles and the files of kalda users have their own copy. For each, run: "+
+			"kalda profile trust NAME_OR_FILE %s", c.path(trustFile))
+	}
 }
 
 func (c *change) addClient() error {

@@ -84,6 +84,7 @@ func TestPrintedCommands(t *testing.T) {
 	expectText(t, run(t, Run, "b --nodes a --zookeeper --override dataDir=/r&d", 0), "cp ./myid '/r&d'")
 	writeAuthority(t, "company", 900*day)
 	output := run(t, Run, "a --renew-authority trust --ca-cert ca.pem --ca-key ca.pem", 0)
+	expectText(t, output, "kalda profile trust")
 	for range 2 {
 		_, next, _ := strings.Cut(output, "their files, run: kalda init")
 		output = run(t, Run, next, 0)

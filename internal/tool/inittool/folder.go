@@ -122,7 +122,7 @@ func writeFile(path, text string) error {
 		return err
 	}
 	return vfs.WritePrivateFile(path, []byte(text), vfs.SyncContentAndName, func(file *os.File) error {
-		err := keepOwner(file, path)
+		err := vfs.KeepOwner(file, path)
 		if err == nil && strings.HasSuffix(path, ".crt") {
 			err = file.Chmod(0o644)
 		}

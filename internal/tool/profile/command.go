@@ -11,13 +11,15 @@ import (
 	"text/tabwriter"
 
 	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/security/certs"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/kclient"
 	"github.com/kalda/kalda/internal/tool/opt"
+	"github.com/kalda/kalda/internal/tool/users"
 )
 
 // The first line has the form in which `kalda help` and the completion find sub-commands.
-const about = `usage: kalda profile {save,use,list,show,delete} ...
+const about = `usage: kalda profile {save,use,list,show,delete,trust} ...
 
 A profile is a client file from which the tools take a cluster's address and login.
    save NAME FILE   saves a copy of a file that has bootstrap.servers
@@ -25,6 +27,8 @@ A profile is a client file from which the tools take a cluster's address and log
    list             lists the profiles, and marks the one in use
    show [NAME]      shows where a profile connects to, without its secrets
    delete NAME      deletes a profile
+   trust NAME CA    replaces the authorities that a profile trusts with those in the file CA, and keeps
+                    its login; NAME may also be the path of a client file for Java or librdkafka
 `
 
 // commandRun is one run of `kalda profile`.
@@ -66,8 +70,29 @@ func (c *commandRun) run() error {
 		return c.use(words[1])
 	case is("delete", 1):
 		return c.saved.Delete(words[1])
+	case is("trust", 2):
+		return c.trust(words[1], words[2])
 	}
-	return opt.Errorf("expected save NAME FILE, use NAME, use --none, list, show [NAME] or delete NAME")
+	return opt.Errorf(
+		"expected save NAME FILE, use NAME, use --none, list, show [NAME], delete NAME or trust NAME CA")
+}
+
+// trust prefers a saved name to a file of that name, as KALDA_PROFILE does.
+func (c *commandRun) trust(nameOrPath, authoritiesFile string) error {
+	file, err := c.saved.File(nameOrPath)
+	if err != nil {
+		file = nameOrPath
+	}
+	trusted, err := certs.Store{Path: authoritiesFile}.Trusted()
+	if err != nil {
+		return err
+	}
+	if err := users.ReplaceAuthorities(c.Err, file, trusted); err != nil {
+		return fmt.Errorf("cannot update %s: %w", file, err)
+	}
+	fmt.Fprintf(c.Out, "%s now trusts the authorities of %s. Restart the clients that use it.\n",
+		file, authoritiesFile)
+	return nil
 }
 
 func (c *commandRun) save(name, file string) error {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -21,7 +22,10 @@ import (
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
-const hostCheckKey = "ssl.endpoint.identification.algorithm"
+const (
+	hostCheckKey       = "ssl.endpoint.identification.algorithm"
+	authoritiesFileKey = "ssl.ca.location" // librdkafka's
+)
 
 // clientFile is what a user needs to connect. Of the caller's settings it has only the address and the
 // trusted certificates, so it cannot pass on any of the caller's secrets.
@@ -98,12 +102,18 @@ func (c *command) newClientFile(mechanism string) (*clientFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, certificate := range trusted {
-		block := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate.Raw})
-		file.authorities = append(file.authorities, block...)
-	}
+	file.authorities = encodeCertificates(trusted)
 	return file, nil
 }
+
+func encodeCertificates(certificates []*x509.Certificate) (text []byte) {
+	for _, c := range certificates {
+		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})...)
+	}
+	return text
+}
+
+func onOneLine(text []byte) string { return strings.Join(strings.Fields(string(text)), " ") }
 
 // render returns the file's text in the format that the options ask for.
 func (c *command) render(file *clientFile) (string, error) {
@@ -121,7 +131,7 @@ func (c *command) render(file *clientFile) (string, error) {
 			if err != nil {
 				return "", err
 			}
-			settings["ssl.ca.location"] = path
+			settings[authoritiesFileKey] = path
 			fmt.Fprintf(c.Err, "The client also needs %s.\n", path)
 		}
 	default:
@@ -151,7 +161,7 @@ func (f *clientFile) javaSettings() kclient.Props {
 	p["sasl.jaas.config"] = fmt.Sprintf("%s required username=%q password=%q;", module, f.user, f.password)
 	if len(f.authorities) > 0 {
 		p["ssl.truststore.type"] = "PEM"
-		p["ssl.truststore.certificates"] = strings.Join(strings.Fields(string(f.authorities)), " ")
+		p["ssl.truststore.certificates"] = onOneLine(f.authorities)
 	}
 	if f.usesTLS && f.skipsHostCheck {
 		p[hostCheckKey] = ""

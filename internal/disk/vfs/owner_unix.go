@@ -1,15 +1,15 @@
 //go:build unix
 
-package inittool
+package vfs
 
 import (
 	"os"
 	"syscall"
 )
 
-// keepOwner gives file the owner and the group of the file at path, which it will replace, and lets that
+// KeepOwner gives file the owner and the group of the file at path, which it will replace, and lets that
 // group read it if it could before. Otherwise a node could not read the keys that root has renewed.
-func keepOwner(file *os.File, path string) error {
+func KeepOwner(file *os.File, path string) error {
 	const groupReads = 0o040
 	var old syscall.Stat_t
 	if exists := syscall.Stat(path, &old) == nil; !exists {

@@ -1,0 +1,107 @@
+package tool
+
+import (
+	"os"
+	"regexp"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/kalda/kalda/internal/security/certs"
+	"github.com/kalda/kalda/internal/security/certs/certtest"
+	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/transport/porttest"
+)
+
+// inHomeWith changes to a new home that holds these files.
+func inHomeWith(t *testing.T, files map[string]string) {
+	t.Helper()
+	home := t.TempDir()
+	t.Setenv("XDG_CONFIG_HOME", home)
+	t.Setenv(cli.ProfileVariable, "")
+	t.Chdir(home)
+	for name, content := range files {
+		if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func contentOf(t *testing.T, path string) string {
+	t.Helper()
+	content, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(content)
+}
+
+func TestProfileTrust_ReconnectsAJavaFileAndAProfile(t *testing.T) {
+	const login = "sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required " +
+		"username=u password=secret user_u=secret;"
+	ca, addr := certtest.NewCA(t), porttest.Addr(t)
+	startNode(t, addr, "listener.security.protocol.map=PLAINTEXT:SASL_SSL,CONTROLLER:PLAINTEXT",
+		"ssl.keystore.location="+ca.Issue("node", "127.0.0.1").Path, "listener.name.plaintext.plain."+login,
+		"sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.inter.broker.protocol=PLAIN")
+	kept := "# mine\nbootstrap.servers=" + addr + "\nsecurity.protocol=SASL_SSL\nsasl.mechanism=PLAIN\n" + login + "\n"
+	inHomeWith(t, map[string]string{
+		"client": kept, "new.crt": contentOf(t, ca.TrustStore().Path),
+		"old.crt": contentOf(t, certtest.NewCA(t).TrustStore().Path),
+	})
+	expectOutput(t, "profile trust client old.crt", "", "exit 0$")
+	expectOutput(t, "profile save prod client", "", "exit 0$")
+	for _, name := range []string{"client", "prod"} {
+		t.Setenv(cli.ProfileVariable, name)
+		expectOutput(t, "topics --list", "", "SslAuthentication.*exit 1$")
+		expectOutput(t, "profile trust "+name+" new.crt", "", "exit 0$")
+		expectOutput(t, "topics --list", "", "exit 0$")
+	}
+	if got := contentOf(t, "client"); !strings.HasPrefix(got, kept) || strings.Count(got, "BEGIN") != 1 {
+		t.Errorf("the file is now:\n%s", got)
+	}
+	info, err := os.Stat("client")
+	if err != nil || runtime.GOOS != "windows" && info.Mode().Perm() != 0o600 {
+		t.Errorf("the file: %v, %v", info, err)
+	}
+}
+
+// Java's format would refuse this password, and join the next line to it.
+const librdkafkaLogin = "bootstrap.servers=k:9092\nsasl.password=\\u\\\nsasl.username=u\nsecurity.protocol=SASL_SSL\n"
+
+func TestProfileTrust_GivesLibrdkafkaANewFile(t *testing.T) {
+	both := contentOf(t, certtest.NewCA(t).TrustStore().Path) + contentOf(t, certtest.NewCA(t).TrustStore().Path)
+	inHomeWith(t, map[string]string{
+		"client": "ssl.ca.location=shared.crt\n" + librdkafkaLogin, "shared.crt": "old", "ca.crt": both,
+	})
+	for range 2 {
+		path := expectOutput(t, "profile trust client ca.crt", "", `also needs ([^\n]*)\.\n.*exit 0$`)[1]
+		if got := contentOf(t, "client"); got != librdkafkaLogin+"ssl.ca.location="+path+"\n" {
+			t.Errorf("the file is now:\n%s", got)
+		}
+		if trusted, err := (certs.Store{Path: path}).Trusted(); len(trusted) != 2 {
+			t.Errorf("%d authorities, %v", len(trusted), err)
+		}
+	}
+	if contentOf(t, "shared.crt") != "old" {
+		t.Error("a file that other clients may use was changed")
+	}
+}
+
+func TestProfileTrust_ARefusalChangesNothing(t *testing.T) {
+	files := map[string]string{
+		"ca.crt": contentOf(t, certtest.NewCA(t).TrustStore().Path), "plain": "bootstrap.servers=k:9092",
+		"tls": "security.protocol=SSL", "own": "security.protocol=SSL\nssl.truststore.location=/own.jks",
+	}
+	inHomeWith(t, files)
+	for arguments, want := range map[string]string{
+		"plain ca.crt": "security.protocol", "ca.crt ca.crt": "security.protocol", "own ca.crt": "/own.jks",
+		"tls plain": "trust store", "missing ca.crt": "cannot update missing", ". ca.crt": "not a regular file",
+	} {
+		expectOutput(t, "profile trust "+arguments, "", regexp.QuoteMeta(want)+".*exit 1$")
+	}
+	for name, content := range files {
+		if contentOf(t, name) != content {
+			t.Errorf("%s was changed", name)
+		}
+	}
+}
