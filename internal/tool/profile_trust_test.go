@@ -105,3 +105,11 @@ func TestProfileTrust_ARefusalChangesNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestProfileSave_RefusesAFileForLibrdkafka(t *testing.T) {
+	inHomeWith(t, map[string]string{
+		"rd": librdkafkaLogin, "both": "bootstrap.servers=k:9092\nsasl.username=u\nsasl.jaas.config=M required;",
+	})
+	expectOutput(t, "profile save rd rd", "", "a file for librdkafka.*exit 1$")
+	expectOutput(t, "profile save both both", "", "exit 0$")
+}

@@ -103,6 +103,10 @@ func (c *commandRun) save(name, file string) error {
 	if err != nil {
 		return err
 	}
+	if users.IsForLibrdkafka(content) {
+		return fmt.Errorf("%s is a file for librdkafka; a profile needs Java's format, "+
+			"which kalda users prints by default", file)
+	}
 	settings, err := kclient.ParseProps(c.Err, file, content)
 	if err != nil {
 		return err
