@@ -7,7 +7,7 @@ import "encoding/binary"
 // The answers in RecordTimes that are not timestamps.
 const (
 	UnknownTime = -1
-	NoRecord    = -2 // only transaction markers follow, or nothing
+	NoRecord    = -2 // only transaction markers and aborted records follow, or nothing
 )
 
 // MaxValues bounds the length of a list.

@@ -8,7 +8,7 @@ package montag
 // list; see Set.
 const (
 	// RecordTimes belongs to a partition. The request lists offsets. For each, the response has the timestamp of
-	// the first data record at or after it, or UnknownTime, or NoRecord.
+	// the first data record at or after it that is not aborted, or UnknownTime, or NoRecord.
 	RecordTimes = 0x4b00 // ListOffsets
 	// CompactionProgress belongs to a partition, and is empty in the request. The response has a Progress,
 	// unless the broker's cleaner is turned off.

@@ -1,6 +1,8 @@
 package partition
 
 import (
+	"slices"
+
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/montag"
@@ -36,13 +38,17 @@ const (
 	timeToleranceMs = 1000
 	// maxSkippedBatches bounds the markers and emptied batches that TimestampAt skips.
 	maxSkippedBatches = 64
+	// maxSkippedWithAborts replaces that bound once a batch is aborted, because a transaction can be long.
+	maxSkippedWithAborts = 1000
 )
 
 // TimestampAt returns the timestamp of the first data record between offset and the high watermark, or
-// montag.NoRecord or montag.UnknownTime. It usually reads only a batch header.
+// montag.NoRecord or montag.UnknownTime. It usually reads only a batch header. It skips aborted records,
+// which a read_committed consumer never gets. If they are too many, it returns the time of the first.
 func (p *Partition) TimestampAt(offset batch.Offset) int64 {
 	offset = max(offset, p.LogStart())
-	for range maxSkippedBatches {
+	limit, firstAborted := maxSkippedBatches, int64(montag.UnknownTime)
+	for skipped := 0; skipped < limit; skipped++ {
 		if offset >= p.HW() {
 			return montag.NoRecord
 		}
@@ -53,17 +59,34 @@ func (p *Partition) TimestampAt(offset batch.Offset) int64 {
 		if slice.Len() == 0 {
 			return montag.NoRecord
 		}
-		timestamp := int64(montag.UnknownTime)
+		timestamp, isAborted := int64(montag.UnknownTime), false
 		_ = slice.VisitHeaders(func(header batch.View, _ int) bool { // After an error the time stays unknown.
+			isAborted = p.isAborted(&slice, header, offset)
 			timestamp, offset = p.timeInBatch(&slice, header, offset), header.LastOffset()+1
 			return false
 		})
 		slice.Release()
-		if timestamp != montag.NoRecord {
+		switch {
+		case timestamp == montag.NoRecord:
+		case !isAborted:
 			return timestamp
+		case firstAborted == montag.UnknownTime:
+			limit, firstAborted = maxSkippedWithAborts, timestamp
 		}
 	}
-	return montag.UnknownTime
+	return firstAborted
+}
+
+// isAborted reports whether the transaction index lists the first batch of a slice that was read from offset.
+func (p *Partition) isAborted(slice *seglog.Slice, header batch.View, offset batch.Offset) bool {
+	if !header.Transactional() || header.Control() {
+		return false
+	}
+	base := header.BaseOffset()
+	aborted, _ := p.Log().AbortedInSlice(slice, offset, header.LastOffset()+1) // After an error the batch counts.
+	return slices.ContainsFunc(aborted, func(t seglog.AbortedTxn) bool {
+		return t.ProducerID == header.ProducerID() && t.First <= base && base <= t.Last
+	})
 }
 
 // timeInBatch is TimestampAt within the first batch of a slice.

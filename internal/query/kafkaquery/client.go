@@ -78,7 +78,7 @@ func (c *Cluster) ReadAges(ctx context.Context, groups []*Group) (first error) {
 func (c *Cluster) readAge(ctx context.Context, o Offset) (time.Duration, error) {
 	age, found := time.Duration(Unknown), false
 	next, err := c.ReadRecords(ctx, o.Partition, o.Next, func(r *Record) bool {
-		found = !r.Control
+		found = !r.Control && r.Outcome != Aborted
 		if found && r.Err == nil && r.Timestamp >= 0 {
 			age = max(0, time.Since(time.UnixMilli(r.Timestamp)).Round(time.Millisecond))
 		}
@@ -87,7 +87,7 @@ func (c *Cluster) readAge(ctx context.Context, o Offset) (time.Duration, error) 
 	switch {
 	case errors.Is(err, kerr.OffsetOutOfRange):
 		return Unknown, errors.New("the group's next record has been deleted")
-	case err == nil && !found && next >= o.End: // Only transaction markers are left.
+	case err == nil && !found && next >= o.End: // Only transaction markers and aborted records are left.
 		return 0, nil
 	}
 	return age, err
