@@ -98,6 +98,29 @@ func (c *Cluster) Groups(ctx context.Context) ([]*Group, error) {
 	return slices.CompactFunc(groups, func(a, b *Group) bool { return a.Name == b.Name }), err
 }
 
+// WithoutDenied removes the groups that the user may not describe. Groups cannot do so outside a node,
+// where the ACLs are not known.
+func (c *Cluster) WithoutDenied(ctx context.Context, groups []*Group) []*Group {
+	var denied sync.Map
+	// After a failure the groups stay, and the next query about them reports it.
+	_ = c.askCoordinators(groups, func(b *groupBatch) error {
+		resp, err := (&kmsg.FindCoordinatorRequest{CoordinatorKeys: b.names}).RequestWith(ctx, b.coordinator)
+		if err != nil {
+			return err
+		}
+		for _, answer := range resp.Coordinators {
+			if kerr.Code(answer.ErrorCode) == kerr.GroupAuthorizationFailed {
+				denied.Store(answer.Key, true)
+			}
+		}
+		return nil
+	})
+	return slices.DeleteFunc(groups, func(g *Group) bool {
+		_, isDenied := denied.Load(g.Name)
+		return isDenied
+	})
+}
+
 // groupBatch holds groups of one type and one coordinator.
 type groupBatch struct {
 	coordinator kmsg.Requestor

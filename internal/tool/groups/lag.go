@@ -74,15 +74,16 @@ func showLag(env *cli.Env, o *opt.Options) error {
 	return errors.Join(listErr, membersErr, lagErr, agesErr, printLag(env, groups))
 }
 
-// findGroups returns the named groups, or all if there is no name.
+// findGroups returns the named groups, or else all that the user may describe.
 func findGroups(
 	ctx context.Context, cluster *kafkaquery.Cluster, names []string,
 ) ([]*kafkaquery.Group, error) {
 	groups, err := cluster.Groups(ctx)
 	if len(names) == 0 {
-		return groups, err
+		return cluster.WithoutDenied(ctx, groups), err
 	}
 	groups = slices.DeleteFunc(groups, func(g *kafkaquery.Group) bool { return !slices.Contains(names, g.Name) })
+	groups = cluster.WithoutDenied(ctx, groups)
 	for _, name := range names {
 		if !slices.ContainsFunc(groups, func(g *kafkaquery.Group) bool { return g.Name == name }) {
 			return groups, errors.Join(fmt.Errorf("group %q was not found, or you may not describe it", name), err)
