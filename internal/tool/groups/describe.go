@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/tool/cli"
@@ -101,6 +102,9 @@ func (g *groupsRun) describeGroups(ctx context.Context, ids []string) ([]groupVi
 	consumers, err := kclient.RetryUntilReachable(ctx, func() (kadm.DescribedConsumerGroups, error) {
 		return g.admin.DescribeConsumerGroups(ctx, ids...)
 	})
+	if _, isDenied := errors.AsType[*kadm.AuthError](err); isDenied {
+		return nil, err // DescribeGroups would report a group of type consumer as missing.
+	}
 	if err == nil || len(consumers) > 0 {
 		classic = nil
 		for _, id := range ids {
@@ -124,6 +128,8 @@ func (g *groupsRun) describeGroups(ctx context.Context, ids []string) ([]groupVi
 	for _, id := range classic {
 		d, ok := described[id]
 		switch {
+		case !ok && err != nil:
+			return nil, nameDeniedGroup(err, id)
 		case !ok:
 			return nil, fmt.Errorf("Group %s not found.", id)
 		case d.Err != nil:
@@ -134,6 +140,23 @@ func (g *groupsRun) describeGroups(ctx context.Context, ids []string) ([]groupVi
 		views = append(views, classicView(&d))
 	}
 	return views, nil
+}
+
+// nameDeniedGroup returns err, the failure of a part of DescribeGroups, or a clearer error if id was denied.
+func nameDeniedGroup(err error, id string) error {
+	shards, ok := errors.AsType[*kadm.ShardErrors](err)
+	if !ok {
+		return err
+	}
+	for _, shard := range shards.Errs {
+		req, ok := shard.Req.(*kmsg.DescribeGroupsRequest)
+		if ok && slices.Contains(req.Groups, id) && errors.Is(shard.Err, kerr.GroupAuthorizationFailed) {
+			return &java.APIError{
+				Code: kerr.GroupAuthorizationFailed.Code, Message: "Not authorized to access group: " + id,
+			}
+		}
+	}
+	return err
 }
 
 func describeGroupError(d *kadm.DescribedGroup) error {
