@@ -54,6 +54,10 @@ func readSettings(ctx context.Context, broker kmsg.Requestor, b *health.Broker) 
 
 // ReportStores adds a listener's certificate, its authorities and a refused reload to a report.
 func ReportStores(r *health.Report, listener string, stores *certs.Provider) {
+	// ReloadError comes first, because only it waits for the end of a reload.
+	if err := stores.ReloadError(); err != nil {
+		r.RestartProblems = append(r.RestartProblems, fmt.Sprintf("listener %s: %v", listener, err))
+	}
 	leaf := stores.Leaf()
 	if leaf != nil {
 		r.Certificates = append(r.Certificates,
@@ -66,8 +70,5 @@ func ReportStores(r *health.Report, listener string, stores *certs.Provider) {
 			r.Authorities = append(r.Authorities,
 				health.Authority{Name: name, Listener: listener, ValidFor: time.Until(c.NotAfter)})
 		}
-	}
-	if err := stores.ReloadError(); err != nil {
-		r.RestartProblems = append(r.RestartProblems, fmt.Sprintf("listener %s: %v", listener, err))
 	}
 }
