@@ -306,7 +306,8 @@ func (h *connectHook) OnBrokerConnect(b kgo.BrokerMetadata, _ time.Duration, con
 		_, reported := h.refused.LoadOrStore(addr, true)
 		cause, firstRefusal = " Cause: connection refused.", !reported
 	}
-	if errors.Is(err, context.Canceled) || h.lastFailure.Swap(now) == now && !firstRefusal {
+	isAbandoned := errors.Is(err, context.Canceled) || errors.Is(err, kgo.ErrClientClosed)
+	if isAbandoned || h.lastFailure.Swap(now) == now && !firstRefusal {
 		return
 	}
 	if peer.IsSecurityError(err) || errors.Is(err, kerr.SaslAuthenticationFailed) {

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -79,6 +80,44 @@ func TestClientErrors_NameTheCause(t *testing.T) {
 	const want = "org.apache.kafka.common.InvalidRecordException: Compacted topic cannot accept message without key in topic partition t-2."
 	if got := java.Throwable(new(Sender).toJavaError(&kgo.Record{Topic: "t", Partition: 2}, kerr.InvalidRecord), ""); got != want {
 		t.Errorf("%q, want %q", got, want)
+	}
+}
+
+func TestClosingDuringAHandshakeBlamesNoNode(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	var errs bytes.Buffer
+	ended := make(connectSignal, 1)
+	hooks := kgo.WithHooks(&connectHook{env: &cli.Env{Err: &errs}}, ended)
+	client, err := kgo.NewClient(kgo.SeedBrokers(listener.Addr().String()), hooks)
+	if err != nil {
+		t.Fatal(err)
+	}
+	go client.Ping(t.Context())
+	conn, err := listener.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if _, err := conn.Read(make([]byte, 1)); err != nil {
+		t.Fatal(err)
+	}
+	client.Close()
+	if err := <-ended; errs.Len() > 0 {
+		t.Errorf("after %q the tool prints: %s", err, &errs)
+	}
+}
+
+// connectSignal receives the result of the first attempt to connect.
+type connectSignal chan error
+
+func (s connectSignal) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
+	select {
+	case s <- err:
+	default:
 	}
 }
 
