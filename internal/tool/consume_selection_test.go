@@ -142,7 +142,7 @@ func TestConsume_ToEndFailsIfUnreadRecordsAreDeleted(t *testing.T) {
 func TestProduceAndConsume_JSONKeepsBytesHeadersAndNulls(t *testing.T) {
 	const records = `{"key":null,"value":"","headers":[]}
 {"key":"","value":null,"headers":[{"key":"h","value":null},{"key":"h","value":""}]}
-{"keyBase64":"/wA=","value":"<é>\r\n\u0000","headers":[{"key":"","valueBase64":"gA=="}]}
+{"key_base64":"/wA=","value":"<é>\r\n\u0000","headers":[{"key":"","value_base64":"gA=="}]}
 `
 	addr := startDefaultNode(t)
 	origin := regexp.MustCompile(`"topic":"\w+","partition":0,"offset":\d,"timestamp":\d{13},`)

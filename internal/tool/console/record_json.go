@@ -34,9 +34,9 @@ type jsonRecord struct {
 // jsonPair is the key and the value of a record or a header.
 type jsonPair struct {
 	Key         any    `json:"key,omitempty"`
-	KeyBase64   []byte `json:"keyBase64,omitempty"`
+	KeyBase64   []byte `json:"key_base64,omitempty"`
 	Value       any    `json:"value,omitempty"`
-	ValueBase64 []byte `json:"valueBase64,omitempty"`
+	ValueBase64 []byte `json:"value_base64,omitempty"`
 }
 
 func encodePair(key, value []byte) (p jsonPair) {
@@ -95,7 +95,7 @@ func readJSONRecords(in io.Reader, use func(*kgo.Record) error) error {
 
 func (r *jsonRecordReader) addLine(number int, line []byte) error {
 	if !utf8.Valid(line) {
-		return fmt.Errorf("line %d is not UTF-8; convert the file, or put binary data into valueBase64", number)
+		return fmt.Errorf("line %d is not UTF-8; convert the file, or put binary data into value_base64", number)
 	}
 	if len(r.pending) == 0 {
 		r.firstLine, r.lastLine = number, number
@@ -191,13 +191,13 @@ func decodePair(object *textfile.JSON, otherFields ...string) (key, value []byte
 	if object.Fields == nil {
 		return nil, nil, errors.New(`expected an object, such as {"key": "k", "value": "v"}`)
 	}
-	known := append([]string{"key", "keyBase64", "value", "valueBase64"}, otherFields...)
+	known := append([]string{"key", "key_base64", "value", "value_base64"}, otherFields...)
 	for _, name := range slices.Sorted(maps.Keys(object.Fields)) {
 		if !slices.Contains(known, name) {
 			return nil, nil, fmt.Errorf("unknown field %.40q; the fields are %s", name, strings.Join(known, ", "))
 		}
 	}
-	if object.Fields["value"] == nil && object.Fields["valueBase64"] == nil {
+	if object.Fields["value"] == nil && object.Fields["value_base64"] == nil {
 		return nil, nil, errors.New(`the field "value" is missing; for a null, write "value": null`)
 	}
 	if key, err = decodeBytes(object, "key"); err != nil {
@@ -209,17 +209,17 @@ func decodePair(object *textfile.JSON, otherFields ...string) (key, value []byte
 
 // decodeBytes returns nil for a field that is null or absent. A number, object or list stands for its text.
 func decodeBytes(object *textfile.JSON, name string) ([]byte, error) {
-	plain, encoded := object.Fields[name], object.Fields[name+"Base64"]
+	plain, encoded := object.Fields[name], object.Fields[name+"_base64"]
 	hasPlain := plain != nil && plain.Text != "null"
 	hasEncoded := encoded != nil && encoded.Text != "null"
 	switch {
 	case hasPlain && hasEncoded:
-		return nil, fmt.Errorf("both %[1]s and %[1]sBase64 are set", name)
+		return nil, fmt.Errorf("both %[1]s and %[1]s_base64 are set", name)
 	case hasEncoded:
 		text, isString := encoded.AsString()
 		data, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(text, "=\n"))
 		if err != nil || !isString {
-			return nil, fmt.Errorf("%sBase64 is not a string in standard Base64", name)
+			return nil, fmt.Errorf("%s_base64 is not a string in standard Base64", name)
 		}
 		return data, nil
 	case !hasPlain:
@@ -230,7 +230,7 @@ func decodeBytes(object *textfile.JSON, name string) ([]byte, error) {
 		return []byte(plain.Compact()), nil
 	}
 	if strings.ContainsRune(text, utf8.RuneError) && hasLoneSurrogate(plain.Text) {
-		return nil, fmt.Errorf("the %[1]s has half of a surrogate pair; put binary data into %[1]sBase64", name)
+		return nil, fmt.Errorf("the %[1]s has half of a surrogate pair; put binary data into %[1]s_base64", name)
 	}
 	return []byte(text), nil
 }
