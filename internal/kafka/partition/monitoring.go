@@ -83,7 +83,8 @@ func (p *Partition) isAborted(slice *seglog.Slice, header batch.View, offset bat
 		return false
 	}
 	base := header.BaseOffset()
-	aborted, _ := p.Log().AbortedInSlice(slice, offset, header.LastOffset()+1) // After an error the batch counts.
+	// After an error the batch counts as not aborted.
+	aborted, _ := p.Log().AbortedInSlice(slice, offset, header.LastOffset()+1)
 	return slices.ContainsFunc(aborted, func(t seglog.AbortedTxn) bool {
 		return t.ProducerID == header.ProducerID() && t.First <= base && base <= t.Last
 	})
