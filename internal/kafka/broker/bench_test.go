@@ -2,6 +2,7 @@ package broker
 
 import (
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -39,6 +40,9 @@ func BenchmarkFetch(b *testing.B) {
 
 func pipeline(b *testing.B, f *fixture, req kmsg.Request, version int16, bytes int) {
 	r := f.dial().replay(req, version)
+	if err := r.SetDeadline(time.Time{}); err != nil { // A run can be longer than a test's deadline.
+		b.Fatal(err)
+	}
 	b.SetBytes(int64(bytes))
 	b.ReportAllocs()
 	window := make(chan struct{}, 5)
