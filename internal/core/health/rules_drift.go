@@ -136,5 +136,6 @@ func (e *evaluation) heartbeatAdvice() string {
 	if session := e.shortestSession(); session == 0 || session > defaultHeartbeatMs {
 		return ""
 	}
-	return " Its file must set " + heartbeatKey + ": the default is too long for the controllers' " + sessionKey + "."
+	return " Check that its file sets " + heartbeatKey +
+		": the default is too long for the controllers' " + sessionKey + "."
 }
