@@ -85,7 +85,7 @@ type statement struct {
 // taggedStatements counts the statements that have tags. A canonical text has one statement on each line.
 func taggedStatements(canonical string) map[statement]int {
 	tagged := map[statement]int{}
-	scopes := make([][sha256.Size]byte, 1)
+	scopes := [][sha256.Size]byte{{}}
 	for line := range strings.Lines(canonical) {
 		line = strings.TrimSpace(line)
 		scope := scopes[len(scopes)-1]

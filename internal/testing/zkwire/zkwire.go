@@ -7,6 +7,7 @@ package zkwire
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -66,7 +67,7 @@ func Connect(addr string, hello *jute.ConnectRequest,
 	timeout time.Duration,
 ) (*Conn, jute.ConnectResponse, error) {
 	var response jute.ConnectResponse
-	socket, err := net.DialTimeout("tcp", addr, timeout)
+	socket, err := (&net.Dialer{Timeout: timeout}).DialContext(context.Background(), "tcp", addr)
 	if err != nil {
 		return nil, response, err
 	}
