@@ -221,3 +221,76 @@ func TestFewAllocationsPerCommittedOffset(t *testing.T) {
 		t.Errorf("%v allocations for %d offsets", n, partitions)
 	}
 }
+
+// heapWithoutPools collects twice, which empties every sync.Pool.
+func heapWithoutPools() int64 {
+	runtime.GC()
+	runtime.GC()
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return int64(m.HeapAlloc)
+}
+
+// A waiting consumer of one partition must not hold the arrays of another client's wide fetch.
+func TestSmallFetchesDoNotKeepLargeArrays(t *testing.T) {
+	const partitions, consumers = 1000, 100
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // This makes the order of the pool predictable.
+	f := start(t)
+	f.topic("wide", partitions)
+	all := fetchFrom("wide", 0, 0)
+	for n := int32(1); n < partitions; n++ {
+		next := fetchFrom("wide", n, 0).Topics[0].Partitions
+		all.Topics[0].Partitions = append(all.Topics[0].Partitions, next...)
+	}
+	one := fetchFrom("wide", 0, 0)
+	one.MaxWaitMillis = 600_000
+	wide := f.dial().replay(all, 11)
+	wide.round()
+	before := heapWithoutPools()
+	deadline := time.Now().Add(time.Minute)
+	wide.SetDeadline(deadline)
+	for i := range consumers {
+		wide.round()
+		f.dial().send(one, 11)
+		for int(f.metrics.ParkedFetch.Load()) <= i {
+			if time.Now().After(deadline) {
+				t.Fatal("the fetch was not parked")
+			}
+			time.Sleep(time.Millisecond)
+		}
+	}
+	each := (heapWithoutPools() - before) / consumers
+	runtime.KeepAlive(wide)
+	if each > 128<<10 {
+		t.Errorf("a parked fetch of one partition holds %d KiB", each>>10)
+	}
+}
+
+// A client with few rights must not cause garbage for each topic that is hidden from it.
+func TestHiddenTopicsCauseNoGarbage(t *testing.T) {
+	const topics = 500
+	f := start(t, allowEverything)
+	for i := range topics {
+		f.topic(fmt.Sprint("hidden", i), 1)
+	}
+	f.cfg.Authorizer.Update(aclsFor())
+	c := f.dial()
+	if n := len(roundTrip[*kmsg.MetadataResponse](c, kmsg.NewPtrMetadataRequest(), 12).Topics); n != 0 {
+		t.Fatalf("the setup leaves %d topics visible", n)
+	}
+	r := c.replay(kmsg.NewPtrMetadataRequest(), 12)
+	least := uint64(math.MaxUint64)
+	// The count includes the creation of the topics' folders, until that has ended.
+	deadline := time.Now().Add(time.Minute)
+	r.SetDeadline(deadline.Add(time.Minute))
+	for least > 16*topics && time.Now().Before(deadline) {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		r.round()
+		runtime.ReadMemStats(&after)
+		least = min(least, after.TotalAlloc-before.TotalAlloc)
+	}
+	if least > 16*topics {
+		t.Errorf("%d bytes for a reply without topics", least)
+	}
+}

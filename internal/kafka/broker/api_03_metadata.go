@@ -145,10 +145,20 @@ func (s *topicSelector) visible(all []metadataTopic) []metadataTopic {
 	if firstHidden < 0 {
 		return all
 	}
-	list := append(make([]metadataTopic, 0, len(all)-1), all[:firstHidden]...)
-	for _, t := range all[firstHidden+1:] {
-		if !isHidden(t) {
-			list = append(list, t)
+	// They are counted first, so that a client with few rights causes little garbage.
+	rest := all[firstHidden+1:]
+	shown := make([]bool, len(rest))
+	count := firstHidden
+	for i := range rest {
+		if !isHidden(rest[i]) {
+			shown[i] = true
+			count++
+		}
+	}
+	list := append(make([]metadataTopic, 0, count), all[:firstHidden]...)
+	for i := range rest {
+		if shown[i] {
+			list = append(list, rest[i])
 		}
 	}
 	return list

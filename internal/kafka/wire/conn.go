@@ -105,6 +105,8 @@ type Conn struct {
 	RemoteMissAt time.Time
 	// SendsThrottledCopy is set while a reply has records for a throttled replica, which are often not cached.
 	SendsThrottledCopy bool
+	// FetchWidth and ProduceWidth select the pooled requests that those handlers use.
+	FetchWidth, ProduceWidth RequestWidth
 
 	onClose  func()
 	onHangUp func()

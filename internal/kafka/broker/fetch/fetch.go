@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io/fs"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
@@ -100,13 +99,13 @@ type fetchPartition struct {
 	// positionRecordedIn is the value that role had when this request passed the follower's position to the
 	// partition. It is nil if the request has not done so.
 	positionRecordedIn *partition.Role
+	// commitWaits means that the high watermark waited for this throttled follower at that time. A later read
+	// does not ask again: it may run on a producer's goroutine, and a stalled write may hold the mutex.
+	commitWaits bool
 	// idle means that the last read had no news for a consumer, and that the partition announced no change
 	// while the request was parked. The next read keeps its result. A change that is not announced yet is found
 	// by park, or by the consumer's next request.
 	idle bool
-	// commitWaits means that the high watermark waited for this throttled follower at that time. A later read
-	// does not ask again: it may run on a producer's goroutine, and a stalled write may hold the mutex.
-	commitWaits bool
 }
 
 // readResult is the result of reading one partition.
@@ -138,20 +137,20 @@ func emptyResult(code kerr.Code) readResult {
 	return readResult{code: code, hw: -1, lso: -1, logStart: -1, preferredReplica: meta.NoNode}
 }
 
-var fetchPool sync.Pool
+var fetchPool wire.RequestPool[fetch]
 
-func newFetch() *fetch {
-	if q, ok := fetchPool.Get().(*fetch); ok {
-		return q
+func newFetch(conn *wire.Conn) *fetch {
+	q := fetchPool.Get(&conn.FetchWidth)
+	if q.onResume == nil {
+		q.onResume = q.resume
 	}
-	q := new(fetch)
-	q.onResume = q.resume
+	q.conn = conn
 	return q
 }
 
 // Serve answers a Fetch request, or parks it until there are enough records.
 func Serve(b *serving.State, r *wire.Request) {
-	q := newFetch()
+	q := newFetch(r.Conn)
 	q.b, q.version = b, r.Version
 	if err := q.decode(r.Body); err != nil {
 		r.Close("cannot decode the Fetch request: " + err.Error())
@@ -177,7 +176,7 @@ func Serve(b *serving.State, r *wire.Request) {
 	q.minBytes = min(q.minBytes, q.maxBytes)
 	q.authorizeTopics(r)
 	b.Metrics.FetchPartitions.Add(int64(len(q.partitions)))
-	q.conn, q.received = r.Conn, r.Received
+	q.received = r.Received
 	q.conn.SendsThrottledCopy = false
 	q.noteSlowRemoteReader()
 	q.waitDeadline = r.Received.Add(time.Duration(q.maxWait) * time.Millisecond)
@@ -196,13 +195,14 @@ func (q *fetch) endSession() {
 
 func (q *fetch) free() {
 	q.endSession()
+	width := &q.conn.FetchWidth
 	q.conn, q.isReread, q.timedOut = nil, false, false
 	q.sentPipelineTag, q.pipelined, q.wasParked = false, false, false
 	clear(q.partitions)
 	clear(q.forgotten)
 	q.b, q.session, q.sessionID, q.isFullFetch, q.readCommitted, q.justAppended = nil, nil, 0, false, false, nil
 	q.partitions, q.forgotten, q.names, q.waiters = q.partitions[:0], q.forgotten[:0], q.names[:0], q.waiters[:0]
-	fetchPool.Put(q)
+	fetchPool.Put(width, q, max(cap(q.partitions), cap(q.forgotten)))
 }
 
 // serve reads the partitions, and then replies or parks the request. A parked request returns here through

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -67,7 +66,7 @@ type producePartition struct {
 	afterRefusal bool // an earlier batch of the producer was refused; see followsRefusal
 }
 
-var producePool = sync.Pool{New: func() any { return new(produce) }}
+var producePool wire.RequestPool[produce]
 
 // Serve handles a request in these steps:
 //
@@ -76,7 +75,7 @@ var producePool = sync.Pool{New: func() any { return new(produce) }}
 //  3. If there are such batches, awaitVerification asks the transaction coordinator and then appends them.
 //  4. afterAppend replies. With acks=all, it defers the reply until the batches are committed.
 func Serve(b *serving.State, r *wire.Request) {
-	q := producePool.Get().(*produce)
+	q := producePool.Get(&r.Conn.ProduceWidth)
 	q.b, q.conn, q.version = b, r.Conn, r.Version
 	q.trace = r.Trace()
 	if err := q.decode(r.Body); err != nil {
@@ -111,10 +110,11 @@ func (q *produce) afterAppend(r *wire.Request) {
 }
 
 func (q *produce) free() {
+	width := &q.conn.ProduceWidth
 	clear(q.topics)
 	clear(q.partitions)
 	*q = produce{topics: q.topics[:0], partitions: q.partitions[:0], sortKeys: q.sortKeys, names: q.names[:0]}
-	producePool.Put(q)
+	producePool.Put(width, q, max(cap(q.partitions), cap(q.topics)))
 }
 
 // decode parses the body in place: names and records point into it.
