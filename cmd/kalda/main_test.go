@@ -5,7 +5,11 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"sync"
 	"testing"
+
+	"github.com/kalda/kalda/internal/registry/jsonschema"
+	"github.com/kalda/kalda/internal/registry/schema"
 )
 
 // The bounds on the bytes that are allocated before main, which every node and every command pays for.
@@ -14,9 +18,8 @@ const (
 	maxLibraryInitBytes = 192 << 10 // for each other package, unless costlyLibraries has it
 )
 
-// costlyLibraries compile schemas, patterns or descriptors in their initialization, and cannot defer that.
+// costlyLibraries compile patterns or descriptors in their initialization, and cannot defer that.
 var costlyLibraries = map[string]int{
-	"github.com/santhosh-tekuri/jsonschema/v6":     2500 << 10,
 	"github.com/minio/minio-go/v7/pkg/s3utils":     400 << 10,
 	"google.golang.org/protobuf/reflect/protodesc": 256 << 10,
 }
@@ -62,4 +65,21 @@ func TestInit_NeedsNoGarbageCollection(t *testing.T) {
 			t.Error(line)
 		}
 	}
+}
+
+// The first schemas arrive at the same time, and each needs the metaschema that its draft names.
+func TestInit_PostponedMetaschemasAreCompiledOnUse(t *testing.T) {
+	var parsing sync.WaitGroup
+	for _, draft := range []string{"draft-04", "draft-06", "draft-07", "draft/2019-09", "draft/2020-12"} {
+		parsing.Go(func() {
+			for minLength, wantValid := range map[string]bool{`1`: true, `"one"`: false} {
+				const form = `{"$schema":"https://json-schema.org/%s/schema","type":"string","minLength":%s}`
+				text := fmt.Sprintf(form, draft, minLength)
+				if _, err := jsonschema.Parse(schema.Source{Text: text}); (err == nil) != wantValid {
+					t.Errorf("%s: the error is %v", text, err)
+				}
+			}
+		})
+	}
+	parsing.Wait()
 }

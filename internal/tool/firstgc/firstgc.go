@@ -1,8 +1,8 @@
 // Package firstgc postpones the first garbage collection of the program that imports it, so that a node's
 // start or a short command needs none.
 //
-// The libraries allocate 3 MB before main, which is where the runtime would begin to collect. That takes a
-// tenth of a start's CPU time, and the collector's own tables take as much memory as it frees.
+// The libraries and a node's start allocate enough for the runtime to begin a collection. That lengthens the
+// start by about 6%, and the collector's own tables take as much memory as it frees.
 package firstgc
 
 import (
