@@ -53,7 +53,8 @@ prefix=bench/results/$(date -u +%FT%H%M)-$(nproc)core-$(git rev-parse --short=7 
 failed=()
 for part in "${parts[@]}"; do
   if measure "$part" | tee "$work/output" && grep -q 'level after' "$work/output" && ! grep -q 'NOT LEVEL' "$work/output"; then
-    sed -n '/^model name/{s/.*: /# processor: /p;q}' /proc/cpuinfo | cat "$work/output" - >"$prefix-$part.txt"
+    grep -v '^fetching ' "$work/output" >"$prefix-$part.txt" # Such a line names a local folder.
+    sed -n '/^model name/{s/.*: /# processor: /p;q}' /proc/cpuinfo >>"$prefix-$part.txt"
   else
     failed+=("$part")
   fi
