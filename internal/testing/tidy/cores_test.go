@@ -91,8 +91,11 @@ func importNames(f *ast.File) map[string]string {
 	return names
 }
 
-// mayHaveInit lists the packages whose work cannot wait for main.
-var mayHaveInit = map[string]bool{"internal/tool/earlyinit": true, "internal/tool/firstgc": true}
+// mayHaveInit lists the files whose work cannot wait for main.
+var mayHaveInit = map[string]bool{
+	"internal/tool/earlyinit/earlyinit.go": true,
+	"internal/tool/firstgc/firstgc.go":     true,
+}
 
 // checkStart: the node starts in milliseconds, and so does each tool, so nothing runs before main.
 func checkStart(r *repo) (out []complaint) {
@@ -101,7 +104,7 @@ func checkStart(r *repo) (out []complaint) {
 		for _, d := range s.ast.Decls {
 			switch d := d.(type) {
 			case *ast.FuncDecl:
-				if d.Recv == nil && d.Name.Name == "init" && !mayHaveInit[s.dir()] {
+				if d.Recv == nil && d.Name.Name == "init" && !mayHaveInit[s.path] {
 					out = append(out, r.at(s, d, "init runs at every start: call it from where it is needed"))
 				}
 			case *ast.GenDecl:
