@@ -51,6 +51,15 @@ func allocations(round func()) float64 {
 	return least
 }
 
+// allocatedBytes is what the whole process allocates during one round.
+func allocatedBytes(round func()) uint64 {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	round()
+	runtime.ReadMemStats(&after)
+	return after.TotalAlloc - before.TotalAlloc
+}
+
 func TestNoAllocationPerRequest(t *testing.T) {
 	t.Run("no authorizer", func(t *testing.T) { checkNoAllocation(t, start(t)) })
 	t.Run("ACLs", func(t *testing.T) { checkNoAllocation(t, start(t, withACLs)) })
@@ -191,11 +200,7 @@ func TestLittleGarbagePerPartition(t *testing.T) {
 		r := f.dial().replay(k.req, k.version)
 		least := uint64(math.MaxUint64)
 		for range rounds {
-			var before, after runtime.MemStats
-			runtime.ReadMemStats(&before)
-			r.round()
-			runtime.ReadMemStats(&after)
-			least = min(least, after.TotalAlloc-before.TotalAlloc)
+			least = min(least, allocatedBytes(r.round))
 		}
 		if least > k.maxBytes*topics*partitions {
 			t.Errorf("%T: %d bytes for %d partitions", k.req, least, topics*partitions)
@@ -284,11 +289,7 @@ func TestHiddenTopicsCauseNoGarbage(t *testing.T) {
 	deadline := time.Now().Add(time.Minute)
 	r.SetDeadline(deadline.Add(time.Minute))
 	for least > 16*topics && time.Now().Before(deadline) {
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		r.round()
-		runtime.ReadMemStats(&after)
-		least = min(least, after.TotalAlloc-before.TotalAlloc)
+		least = min(least, allocatedBytes(r.round))
 	}
 	if least > 16*topics {
 		t.Errorf("%d bytes for a reply without topics", least)
