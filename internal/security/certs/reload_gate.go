@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// reloadInterval is the least time between two looks at the stores' files.
+	// reloadInterval is the least time between two handshakes' looks at the stores' files.
 	reloadInterval = time.Second
 	// maxReloadWait is how long after the start of a look other handshakes wait for it. So a disk that hangs
 	// stops one handshake, not all.
@@ -39,6 +39,13 @@ func (g *reloadGate) enter() bool {
 		<-released
 	}
 	return isDue
+}
+
+// makeDue ends the interval after the last look early.
+func (g *reloadGate) makeDue() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.ended = time.Time{}
 }
 
 // release lets other handshakes go on before the look has ended.

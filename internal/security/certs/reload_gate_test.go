@@ -55,3 +55,21 @@ func TestReloadErrorWaitsForAReloadInProgress(t *testing.T) {
 		handshake.Wait()
 	})
 }
+
+func TestReloadErrorSeesAChangeJustAfterAHandshake(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ca := certtest.NewCA(t)
+		store := ca.Issue("old")
+		p := must(certs.New(certs.Options{KeyStore: store}))
+		p.AcceptConfig()
+		check(os.Rename(ca.Issue("new").Path, store.Path))
+		expect(t, p.ReloadError(), "<nil>")
+		if got := p.Leaf().Subject.CommonName; got != "new" {
+			t.Errorf("a report names the %s certificate", got)
+		}
+		check(os.Remove(store.Path))
+		if p.ReloadError() == nil {
+			t.Error("a missing store is not reported")
+		}
+	})
+}

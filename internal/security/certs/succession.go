@@ -67,7 +67,14 @@ func (p *Provider) keepKeys(refused *material) {
 }
 
 // ReloadError returns why the stores' files are not in use, or nil. A restart would have to use them.
+//
+// It looks at the files even if a handshake has just done so. Otherwise a report that follows a renewal could
+// show the old file for one listener and the new one for another. Only a refused reload, which may ask the
+// peers, waits for its next turn.
 func (p *Provider) ReloadError() error {
+	if p.reloadErr.Load() == nil {
+		p.gate.makeDue()
+	}
 	p.refresh()
 	p.gate.awaitEnd()
 	if err := p.reloadErr.Load(); err != nil {
