@@ -52,7 +52,7 @@ func (d *drill) readDoctor() (names []health.Name, text string, err error) {
 		return nil, text, errors.Join(err, exitErr)
 	}
 	if (exitErr == nil) != (report.Errors+report.Warnings == 0) {
-		d.T.Errorf("the exit code contradicts the report: %v\n%s", exitErr, text)
+		d.T.Errorf("FAIL the exit code contradicts the report: %v\n%s", exitErr, text)
 	}
 	for _, f := range report.Findings {
 		if aboutThisMachine := f.Runbook == "" && f.Severity == "info"; !aboutThisMachine && !f.IsSymptom {
@@ -120,7 +120,7 @@ func (d *drill) checkNoFalseFindings(v view, names []health.Name) {
 		if testing.Short() && slices.Contains(starved, name) {
 			d.T.Logf("the %s also showed %s", v.name, name)
 		} else {
-			d.T.Errorf("the %s showed the false finding %s", v.name, name)
+			d.T.Errorf("FAIL the %s showed the false finding %s", v.name, name)
 		}
 	}
 }
@@ -143,9 +143,9 @@ func (d *drill) inject(fault func(), want health.Name, pattern string, earlier .
 			switch {
 			case err != nil:
 			case took > detectionLimit && !testing.Short():
-				d.T.Errorf("the %s needed %v", v.name, took)
+				d.T.Errorf("FAIL the %s needed %v", v.name, took)
 			case v.name != "metric" && !regexp.MustCompile("(?is)"+pattern).MatchString(text):
-				d.T.Errorf("the %s does not say %q:\n%s", v.name, pattern, text)
+				d.T.Errorf("FAIL the %s does not say %q:\n%s", v.name, pattern, text)
 			default:
 				errs[i] = d.runSuggestions(text)
 			}

@@ -34,7 +34,7 @@ func (d *drill) section(name health.Name) string {
 // followLink continues in the runbook of another finding, to which the current one must link.
 func (d *drill) followLink(to health.Name) {
 	if !strings.Contains(d.section(d.finding), fmt.Sprintf("](#%s)", to)) {
-		d.T.Fatalf("the runbook of %s does not link to %s", d.finding, to)
+		d.T.Fatalf("FAIL the runbook of %s does not link to %s", d.finding, to)
 	}
 	d.finding = to
 }
@@ -45,7 +45,7 @@ func (d *drill) runBlock(words string, variables ...string) string {
 	blocks := shellBlock.FindAllStringSubmatch(d.section(d.finding), -1)
 	i := slices.IndexFunc(blocks, func(match []string) bool { return strings.Contains(match[1], words) })
 	if i < 0 {
-		d.T.Fatalf("the runbook of %s has no block with %q", d.finding, words)
+		d.T.Fatalf("FAIL the runbook of %s has no block with %q", d.finding, words)
 	}
 	variables = append(variables, "KALDA="+d.Kalda, "BOOTSTRAP="+d.address, "TOPIC="+topic, "PARTITION=0", "GROUP="+group)
 	variables = append(variables, "KALDA_PROFILE="+d.profile)
@@ -96,6 +96,6 @@ func (d *drill) runUnitBlock(server unit, variables ...string) {
 func (d *drill) wantText(text, want string) {
 	d.T.Helper()
 	if !strings.Contains(text, want) {
-		d.T.Errorf("%q is missing from:\n%s", want, text)
+		d.T.Errorf("FAIL %q is missing from:\n%s", want, text)
 	}
 }

@@ -44,7 +44,7 @@ func healthyUnderLoad(d *drill) {
 		}
 	}
 	if consumed.Load() == 0 {
-		d.T.Error("there was no load")
+		d.T.Error("FAIL there was no load")
 	}
 	d.result = fmt.Sprintf("no finding in %v, with %d records", duration, consumed.Load())
 }

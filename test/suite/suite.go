@@ -102,11 +102,11 @@ func Run(t *testing.T, test func(*Env) error) {
 	Must(t, test(New(t)))
 }
 
-// Must ends the test if there is an error.
+// Must ends the test if there is an error. The word FAIL lets the runner tell the error from the test's log.
 func Must(t testing.TB, errs ...error) {
 	t.Helper()
 	if err := errors.Join(errs...); err != nil {
-		t.Fatal(err)
+		t.Fatal("FAIL", err)
 	}
 }
 
