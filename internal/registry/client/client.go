@@ -10,17 +10,22 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/kalda/kalda/internal/clock"
 )
 
 const (
 	requestTimeout = 10 * time.Second // for each URL
 	maxReplySize   = 16 << 20
 )
+
+var retryBackoff = clock.Backoff{First: 50 * time.Millisecond, Max: time.Second}
 
 // Config says where a registry is, and how to log in.
 type Config struct {
@@ -29,12 +34,14 @@ type Config struct {
 	TLS       *tls.Config       // used only if Transport is nil
 	UserInfo  string            // user:password; overrides the URL's
 	Token     string            // a bearer token; overrides any password
+	RetryFor  time.Duration     // how long a call is repeated while the servers are down or starting
 }
 
 // Client is safe for concurrent use. It follows no redirects, so a login goes only to the configured servers.
 type Client struct {
 	transport http.RoundTripper
 	servers   []server
+	retryFor  time.Duration
 	preferred atomic.Int32 // the index of the server to ask first
 }
 
@@ -56,7 +63,7 @@ func (e *Error) Error() string {
 
 // New checks the configuration. It opens no connection.
 func New(cfg Config) (*Client, error) {
-	c := &Client{transport: cfg.Transport}
+	c := &Client{transport: cfg.Transport, retryFor: cfg.RetryFor}
 	if c.transport == nil {
 		c.transport = &http.Transport{
 			TLSClientConfig: cfg.TLS, TLSHandshakeTimeout: requestTimeout, IdleConnTimeout: time.Minute,
@@ -102,12 +109,31 @@ func (c *Client) Close() {
 	}
 }
 
-// get asks each server in turn, until one answers with a status below 500.
 func get[T any](ctx context.Context, c *Client, path string) (reply T, err error) {
+	began := time.Now()
+	attempt := func() error { return c.askInTurn(ctx, path, &reply) }
+	mayRetry := func(err error, _ int) bool { return isOutage(err) && time.Since(began) < c.retryFor }
+	err = retryBackoff.Retry(ctx.Done(), attempt, mayRetry)
+	return reply, err
+}
+
+// isOutage reports whether a restart of the server can cause an error. A refused certificate or login is final.
+func isOutage(err error) bool {
+	if refusal, ok := errors.AsType[*Error](err); ok {
+		return refusal.Status >= http.StatusInternalServerError
+	}
+	if op, ok := errors.AsType[*net.OpError](err); ok {
+		return op.Op == "dial" || op.Op == "read" || op.Op == "write" // TLS alerts have other names.
+	}
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+}
+
+// askInTurn asks each server, until one answers with a status below 500.
+func (c *Client) askInTurn(ctx context.Context, path string, reply any) (err error) {
 	first := int(c.preferred.Load())
 	for i := range c.servers {
 		index := (first + i) % len(c.servers)
-		err = c.ask(ctx, c.servers[index], path, &reply)
+		err = c.ask(ctx, c.servers[index], path, reply)
 		refusal, answered := errors.AsType[*Error](err)
 		if err == nil || answered && refusal.Status < http.StatusInternalServerError {
 			break
@@ -117,7 +143,7 @@ func get[T any](ctx context.Context, c *Client, path string) (reply T, err error
 			break
 		}
 	}
-	return reply, err
+	return err
 }
 
 func (c *Client) ask(ctx context.Context, s server, path string, reply any) error {

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 func TestCalls(t *testing.T) {
@@ -81,6 +83,43 @@ func TestSilentServer(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 	})
+}
+
+func TestRetriesOnlyDuringAnOutage(t *testing.T) {
+	refused := &net.OpError{Op: "dial", Err: errors.New("connection refused")}
+	alert := &net.OpError{Op: "remote error", Err: errors.New("bad certificate")}
+	for name, tc := range map[string]struct {
+		err            error
+		status         int
+		lasts          time.Duration
+		succeeds, once bool
+	}{
+		"restart":     {err: refused, lasts: 9 * time.Second, succeeds: true},
+		"closed":      {err: io.EOF, lasts: time.Second, succeeds: true},
+		"starting":    {status: http.StatusInternalServerError, lasts: time.Second, succeeds: true},
+		"down":        {err: refused, lasts: 12 * time.Second},
+		"certificate": {err: alert, lasts: time.Second, once: true},
+		"login":       {status: http.StatusUnauthorized, lasts: time.Second, once: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began, calls := time.Now(), 0
+			transport := transportFunc(func(*http.Request) (*http.Response, error) {
+				calls++
+				status := tc.status
+				if time.Since(began) >= tc.lasts {
+					status = http.StatusOK
+				} else if tc.err != nil {
+					return nil, tc.err
+				}
+				return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader("[]"))}, nil
+			})
+			c, _ := New(Config{URL: "http://registry", Transport: transport, RetryFor: 10 * time.Second})
+			_, err := c.Subjects(t.Context())
+			if (err == nil) != tc.succeeds || (calls == 1) != tc.once {
+				t.Errorf("%s: %v after %d calls", name, err, calls)
+			}
+		})
+	}
 }
 
 func TestNew_RefusesURLsWithoutRepeatingThem(t *testing.T) {

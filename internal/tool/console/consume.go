@@ -47,7 +47,7 @@ func Consume(env *cli.Env, args []string) int {
 		opt.Value(registryFlag, "url", "Print Avro, Protobuf and JSON Schema records as JSON, with the schemas of this registry."),
 	}, selectionFlags(), connectionFlags())}
 	return runKaldaCommand(env, spec, args, kclient.Props{
-		"client.id": "kalda-consume", "default.api.timeout.ms": serverWaitMillis, "auto.offset.reset": "earliest",
+		"client.id": "kalda-consume", "default.api.timeout.ms": serverWaitMillis(), "auto.offset.reset": "earliest",
 		"isolation.level":     "read_committed",
 		"metadata.max.age.ms": "5000", // so that a new topic or partition is found quickly
 	}, consume)

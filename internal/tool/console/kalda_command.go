@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/java"
@@ -17,10 +18,12 @@ import (
 
 const (
 	defaultBootstrap = "localhost:9092"
-	// serverWaitMillis is how long to wait for a broker, so that a script can start a server and use it
-	// immediately.
-	serverWaitMillis = "10000"
+	// serverWait is how long to wait for a broker or a schema registry, so that a script can start a server and
+	// use it immediately.
+	serverWait = 10 * time.Second
 )
+
+func serverWaitMillis() string { return fmt.Sprint(serverWait.Milliseconds()) }
 
 func connectionFlags() []opt.Flag {
 	return []opt.Flag{

@@ -38,7 +38,7 @@ func Produce(env *cli.Env, args []string) int {
 		{Name: "json", Help: "Read keys, values and headers as `kalda consume --json` prints them. " +
 			"The records get new partitions and timestamps."},
 	}, encodingFlags(), connectionFlags())}
-	defaults := kclient.Props{"client.id": "kalda-produce", "max.block.ms": serverWaitMillis}
+	defaults := kclient.Props{"client.id": "kalda-produce", "max.block.ms": serverWaitMillis()}
 	return runKaldaCommand(env, spec, args, defaults, produce)
 }
 

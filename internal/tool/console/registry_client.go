@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/format/textfile"
+	"github.com/kalda/kalda/internal/peer"
 	"github.com/kalda/kalda/internal/registry/client"
 	"github.com/kalda/kalda/internal/security/jaas"
 	"github.com/kalda/kalda/internal/tool/kclient"
@@ -29,7 +30,7 @@ func (in *invocation) openRegistry() (*client.Client, error) {
 		return nil, err
 	}
 	delete(in.props, registryPrefix+"url")
-	cfg := client.Config{URL: url}
+	cfg := client.Config{URL: url, RetryFor: serverWait}
 	if cfg.UserInfo, cfg.Token, err = takeRegistryLogin(in.props); err != nil {
 		return nil, err
 	}
@@ -43,10 +44,10 @@ func (in *invocation) openRegistry() (*client.Client, error) {
 		},
 		DialTLSContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
 			conn, err := security.Dial(ctx, addr)
-			if err != nil {
+			if errors.Is(err, peer.ErrTLS) {
 				return nil, fmt.Errorf("%w (its TLS settings start with %sssl.)", err, registryPrefix)
 			}
-			return conn, nil
+			return conn, err
 		},
 	}
 	registry, err := client.New(cfg)
