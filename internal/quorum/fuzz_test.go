@@ -9,7 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/peer"
 )
 
-func FuzzSnapshot(f *testing.F) {
+func FuzzSnapshotFile(f *testing.F) {
 	dir := "testdata/golden/standalone/" + partitionDir
 	b, err := os.ReadFile(dir + "/00000000000000000048-0000000001.checkpoint")
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 
 // Each line of a scenario is "REQUEST => ANSWER", or "$NAME = TEXT", which defines a JSON string. The requests
 // alternate between two nodes, so each must see what the other has just acknowledged.
-func TestScenarios(t *testing.T) {
+func TestScenariosOfTheAPI(t *testing.T) {
 	files, _ := filepath.Glob("testdata/*.txt")
 	for _, file := range files {
 		t.Run(filepath.Base(file), func(t *testing.T) {

@@ -241,7 +241,7 @@ func TestRestartServesAtOnce(t *testing.T) {
 	}
 }
 
-func TestFencing(t *testing.T) {
+func TestFencingOfBrokers(t *testing.T) {
 	f := newFixture(t)
 	one, two := f.register(1, 1), f.register(2, 2)
 	f.heartbeat(1, one, false)

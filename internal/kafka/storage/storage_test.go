@@ -242,7 +242,7 @@ func TestRandomUUID(t *testing.T) {
 	}
 }
 
-func TestMetadataVersionNames(t *testing.T) {
+func TestMetadataVersionNamesOfFormat(t *testing.T) {
 	for name, want := range map[string]int16{
 		"3.9": 21, "3.9.1": 21, "4.4": 33, "4.4-IV0": 31, "3.3": 7, "4.0-IV1": 23,
 	} {

@@ -100,7 +100,7 @@ func TestReloadKeepsTheOldCertificateUntilAGoodOneComes(t *testing.T) {
 	})
 }
 
-func TestInspect(t *testing.T) {
+func TestInspectStores(t *testing.T) {
 	root := certtest.NewCA(t)
 	ca := root.Intermediate()
 	text := string(must(os.ReadFile(ca.Issue("test").Path)))

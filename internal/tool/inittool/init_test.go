@@ -212,7 +212,7 @@ func TestTheDoctorSuggestsThePreparedFormat(t *testing.T) {
 	run(t, storagetool.Storage, advice, 0)
 }
 
-func TestRemove(t *testing.T) {
+func TestRemoveNode(t *testing.T) {
 	for file, option := range map[string]string{"server.properties": "", "zoo.cfg": "--zookeeper"} {
 		t.Chdir(t.TempDir())
 		run(t, Run, "c --nodes old.test,b,c "+option, 0)

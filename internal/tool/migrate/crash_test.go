@@ -118,7 +118,7 @@ func (f fixture) crashAtEveryStep(n *clustertest.Node, o options, seeds ...uint6
 	}
 }
 
-func TestCrashAfterEveryOperation(t *testing.T) {
+func TestCrashAfterEveryOperationOfAMigration(t *testing.T) {
 	long.Test(t)
 	withStoppedCluster(t, 1, func(f fixture) {
 		n, seeds := f.Nodes[0], []uint64{clustertest.LoseUnsynced, clustertest.KeepUnsynced}

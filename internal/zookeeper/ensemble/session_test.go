@@ -10,7 +10,7 @@ import (
 )
 
 // A silent session expires, and loses its ephemeral nodes and its connection. One that pings stays.
-func TestExpiry(t *testing.T) {
+func TestExpiryOfSessions(t *testing.T) {
 	withStandalone(t, "", func(t *testing.T, m *member) {
 		silent, alive := m.owner("/silent", time.Second), m.owner("/alive", time.Second)
 		eventually(t, "the silent session's node is deleted", func() bool {
