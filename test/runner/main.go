@@ -30,6 +30,7 @@ var (
 	short   = flag.Bool("short", false, "run the short form of each suite and group")
 	jobs    = flag.Int("jobs", 1, "how many suites run at once")
 	skip    = flag.String("skip", "", "leave out these suites or groups, separated by commas")
+	within  = flag.Duration("within", 0, "after this `time`, start no more suites; other ones come first each day")
 	verbose = flag.Bool("v", false, "show all output, not only that of failed suites")
 	list    = flag.Bool("list", false, "list the suites and groups")
 	jars    = flag.String("jars", "", "fetch the jars of test/launch/jars/`NAME`.xml and print their folder")
@@ -80,6 +81,9 @@ func run(ctx context.Context, names []string) error {
 	if *jobs < 1 {
 		return errors.New("-jobs must be at least 1")
 	}
+	if *within > 0 {
+		chosen = rotate(chosen, *jobs, time.Now())
+	}
 	if *suite.Kalda == "" && slices.ContainsFunc(chosen, func(s spec) bool { return s.pkg != "" }) {
 		// A private copy, so that a build during the run does not change what is tested.
 		dir, err := os.MkdirTemp("", "kalda-run-")
@@ -98,7 +102,11 @@ func run(ctx context.Context, names []string) error {
 			}
 		}
 	}
-	return printResults(runAll(env, chosen))
+	results := runAll(env, chosen)
+	for _, s := range chosen[len(results):] {
+		fmt.Printf("%s: not run: the time of -within has passed\n", s.name)
+	}
+	return printResults(results)
 }
 
 // result is the outcome of one suite.
@@ -110,9 +118,11 @@ type result struct {
 	excerpt   string // of a failed suite's output
 }
 
-// runAll starts the suites in order, up to -jobs at once. An exclusive suite takes all of these slots.
+// runAll starts the suites in order, up to -jobs at once. An exclusive suite takes all of these slots. It
+// returns the results of those that it has started, which include the first -jobs however short -within is.
 func runAll(env *launch.Env, chosen []spec) []result {
 	results, slots := make([]result, len(chosen)), make(chan struct{}, *jobs)
+	began, started := time.Now(), 0
 	var running sync.WaitGroup
 	for i, s := range chosen {
 		need := 1
@@ -122,6 +132,10 @@ func runAll(env *launch.Env, chosen []spec) []result {
 		for range need {
 			slots <- struct{}{}
 		}
+		if isLate := *within > 0 && time.Since(began) > *within; isLate && i >= *jobs {
+			break
+		}
+		started++
 		running.Go(func() {
 			results[i] = runSuite(env, s)
 			for range need {
@@ -130,7 +144,7 @@ func runAll(env *launch.Env, chosen []spec) []result {
 		})
 	}
 	running.Wait()
-	return results
+	return results[:started]
 }
 
 var (

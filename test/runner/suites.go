@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kalda/kalda/test/suite"
 )
@@ -242,8 +243,10 @@ var groups = []group{
 	{"rollback", "rollback-cluster rollback-ensemble rollback-folders rollback-features", ""},
 	{"faults", "disk-faults memory-limit", ""},
 	{"canaries", "canaries-kafka canaries-zookeeper", ""},
-	// The longest come first, so that the jobs end at about the same time.
-	{"ci", "zkmode kubernetes lifecycle chart clock-jumps chaos mixed mirror failover console flink spring smoke recipes security differential zk-mixed linearizability curator-tests drills containers backup backup-file streams-backups behaviour manual previous-manual balancing tiered memory-cgroup avro avro-confluent schema-formats raftkv start-scripts", ""},
+	// CI always runs these. The longest come first, so that the jobs end at about the same time.
+	{"ci", "zkmode lifecycle chaos mixed mirror failover mixed-secure zk-mixed linearizability drills behaviour manual previous-manual backup backup-file balancing tiered start-scripts", ""},
+	// CI runs as many of these as it has time for. Slow ones stand apart, so that no day begins with two of them.
+	{"ci-extra", "clock-jumps security-parsers key-stores java-clients kubernetes chart logins avro console strimzi acl memory-cgroup java-smoke differential avro-confluent streams-backups raftkv security-zk containers schema-formats recipes curator-tests flink spring", ""},
 }
 
 // choose returns the suites that the names stand for, each once.
@@ -283,6 +286,16 @@ func leaveOut(chosen []spec, names string) ([]spec, error) {
 	return chosen, err
 }
 
+// rotate changes the order of the suites by step places each day, so that each soon stands among the first.
+func rotate(chosen []spec, step int, now time.Time) []spec {
+	if len(chosen) == 0 {
+		return nil
+	}
+	day := int(now.Unix() / (24 * 60 * 60))
+	first := day * step % len(chosen)
+	return slices.Concat(chosen[first:], chosen[:first])
+}
+
 func (s spec) testPattern() string {
 	if *short {
 		return cmp.Or(s.shortPattern, s.pattern)
@@ -300,7 +313,7 @@ func (s spec) commandLine() []string {
 		"-run=^Test" + s.testPattern() + "$", fmt.Sprint("-short=", *short),
 	}
 	flag.Visit(func(f *flag.Flag) {
-		if !slices.Contains([]string{"short", "jobs", "skip", "v"}, f.Name) {
+		if !slices.Contains([]string{"short", "jobs", "skip", "within", "v"}, f.Name) {
 			args = append(args, "-"+f.Name+"="+f.Value.String())
 		}
 	})

@@ -4,8 +4,12 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/kalda/kalda/test/launch"
 )
 
 func TestGroupsNameSuites(t *testing.T) {
@@ -29,6 +33,37 @@ func TestLeaveOut(t *testing.T) {
 	}
 	if _, err := leaveOut(left, "no-such-suite"); err == nil {
 		t.Error("an unknown name was accepted")
+	}
+}
+
+func TestRotationBeginsWithEverySuiteWithinAWeek(t *testing.T) {
+	const jobs = 4
+	extra, _ := choose([]string{"ci-extra"}, true)
+	began := map[string]bool{}
+	for day := range 7 {
+		today := rotate(extra, jobs, time.Date(2027, 1, day, 12, 0, 0, 0, time.UTC))
+		if len(today) != len(extra) {
+			t.Fatalf("%d of %d suites remain", len(today), len(extra))
+		}
+		for _, s := range today[:jobs] {
+			began[s.name] = true
+		}
+	}
+	if len(began) != len(extra) {
+		t.Errorf("only these of %d suites came first: %v", len(extra), began)
+	}
+}
+
+func TestWithinStopsAfterTheFirstJobs(t *testing.T) {
+	defer func(j int, w time.Duration) { *jobs, *within = j, w }(*jobs, *within)
+	env := &launch.Env{Ctx: t.Context()}
+	// A suite whose needs are missing gets its result without a process.
+	chosen := slices.Repeat([]spec{{name: "s", needs: "no-such-program"}}, 5)
+	for limit, want := range map[time.Duration]int{0: 5, time.Hour: 5, time.Nanosecond: 2} {
+		*jobs, *within = 2, limit
+		if got := len(runAll(env, chosen)); got != want {
+			t.Errorf("-within %v: %d suites started, want %d", limit, got, want)
+		}
 	}
 }
 
