@@ -117,7 +117,7 @@ func get[T any](ctx context.Context, c *Client, path string) (reply T, err error
 	return reply, err
 }
 
-// isOutage reports whether a restart of the server can cause an error. A refused certificate or login is final.
+// isOutage reports whether a server's restart can cause an error. A refused certificate or login is final.
 func isOutage(err error) bool {
 	if refusal, ok := errors.AsType[*Error](err); ok {
 		return refusal.Status >= http.StatusInternalServerError
