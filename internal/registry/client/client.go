@@ -35,6 +35,7 @@ type Config struct {
 	UserInfo  string            // user:password; overrides the URL's
 	Token     string            // a bearer token; overrides any password
 	RetryFor  time.Duration     // how long a call is repeated while the servers are down or starting
+	OnRetry   func(error)       // is told why, before a call is first repeated; needed with RetryFor
 }
 
 // Client is safe for concurrent use. It follows no redirects, so a login goes only to the configured servers.
@@ -42,6 +43,7 @@ type Client struct {
 	transport http.RoundTripper
 	servers   []server
 	retryFor  time.Duration
+	onRetry   func(error)
 	preferred atomic.Int32 // the index of the server to ask first
 }
 
@@ -63,7 +65,7 @@ func (e *Error) Error() string {
 
 // New checks the configuration. It opens no connection.
 func New(cfg Config) (*Client, error) {
-	c := &Client{transport: cfg.Transport, retryFor: cfg.RetryFor}
+	c := &Client{transport: cfg.Transport, retryFor: cfg.RetryFor, onRetry: cfg.OnRetry}
 	if c.transport == nil {
 		c.transport = &http.Transport{
 			TLSClientConfig: cfg.TLS, TLSHandshakeTimeout: requestTimeout, IdleConnTimeout: time.Minute,
@@ -112,8 +114,18 @@ func (c *Client) Close() {
 func get[T any](ctx context.Context, c *Client, path string) (reply T, err error) {
 	began := time.Now()
 	attempt := func() error { return c.askInTurn(ctx, path, &reply) }
-	mayRetry := func(err error, _ int) bool { return isOutage(err) && time.Since(began) < c.retryFor }
+	isWaiting := false
+	mayRetry := func(err error, failures int) bool {
+		isWaiting = isOutage(err) && time.Since(began) < c.retryFor && ctx.Err() == nil
+		if isWaiting && failures == 1 {
+			c.onRetry(err)
+		}
+		return isWaiting
+	}
 	err = retryBackoff.Retry(ctx.Done(), attempt, mayRetry)
+	if err != nil && isWaiting { // Only the context ends a pause.
+		return reply, ctx.Err()
+	}
 	return reply, err
 }
 
@@ -125,7 +137,9 @@ func isOutage(err error) bool {
 	if op, ok := errors.AsType[*net.OpError](err); ok {
 		return op.Op == "dial" || op.Op == "read" || op.Op == "write" // TLS alerts have other names.
 	}
-	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+	// A port forwarder accepts a connection and closes it. Package http does not export its error for that.
+	closedAtOnce := strings.HasSuffix(err.Error(), "server closed idle connection")
+	return closedAtOnce || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
 // askInTurn asks each server, until one answers with a status below 500.

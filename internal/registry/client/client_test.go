@@ -102,7 +102,7 @@ func TestRetriesOnlyDuringAnOutage(t *testing.T) {
 		"login":       {status: http.StatusUnauthorized, lasts: time.Second, once: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			began, calls := time.Now(), 0
+			began, calls, reports := time.Now(), 0, 0
 			transport := transportFunc(func(*http.Request) (*http.Response, error) {
 				calls++
 				status := tc.status
@@ -113,12 +113,46 @@ func TestRetriesOnlyDuringAnOutage(t *testing.T) {
 				}
 				return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader("[]"))}, nil
 			})
-			c, _ := New(Config{URL: "http://registry", Transport: transport, RetryFor: 10 * time.Second})
+			c, _ := New(Config{
+				URL: "http://registry", Transport: transport,
+				RetryFor: 10 * time.Second, OnRetry: func(error) { reports++ },
+			})
 			_, err := c.Subjects(t.Context())
-			if (err == nil) != tc.succeeds || (calls == 1) != tc.once {
-				t.Errorf("%s: %v after %d calls", name, err, calls)
+			if (err == nil) != tc.succeeds || (calls == 1) != tc.once || reports != min(calls-1, 1) {
+				t.Errorf("%s: %v after %d calls and %d reports", name, err, calls, reports)
 			}
 		})
+	}
+}
+
+func TestAnInterruptedWaitIsNoOutage(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	transport := transportFunc(func(*http.Request) (*http.Response, error) { return nil, io.EOF })
+	c, _ := New(Config{
+		URL: "http://registry", Transport: transport, RetryFor: time.Hour, OnRetry: func(error) { cancel() },
+	})
+	if _, err := c.Subjects(ctx); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestAConnectionThatIsClosedAtOnceIsAnOutage(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	go func() {
+		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+			conn.Close()
+		}
+	}()
+	c, _ := New(Config{URL: "http://" + listener.Addr().String()})
+	for range 300 {
+		if _, err := c.Subjects(t.Context()); !isOutage(err) {
+			t.Fatalf("%v counts as final", err)
+		}
 	}
 }
 

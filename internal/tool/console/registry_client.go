@@ -30,7 +30,8 @@ func (in *invocation) openRegistry() (*client.Client, error) {
 		return nil, err
 	}
 	delete(in.props, registryPrefix+"url")
-	cfg := client.Config{URL: url, RetryFor: serverWait}
+	warn := func(err error) { fmt.Fprintf(in.Err, "WARN %v. Trying again.\n", err) }
+	cfg := client.Config{URL: url, RetryFor: serverWait, OnRetry: warn}
 	if cfg.UserInfo, cfg.Token, err = takeRegistryLogin(in.props); err != nil {
 		return nil, err
 	}
