@@ -70,7 +70,8 @@ func (p *Provider) keepKeys(refused *material) {
 //
 // It looks at the files even if a handshake has just done so. Otherwise a report that follows a renewal could
 // show the old file for one listener and the new one for another. Only a refused reload, which may ask the
-// peers, waits for its next turn.
+// peers, waits for its next turn. So a report can still lag by a second after a refusal, or after a change
+// during a look.
 func (p *Provider) ReloadError() error {
 	if p.reloadErr.Load() == nil {
 		p.gate.makeDue()
