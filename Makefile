@@ -34,7 +34,7 @@ fmt: ## format the Go code
 vuln: ## known vulnerabilities in the code that the binary and the libraries call. It downloads Go's database
 	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./cmd/... ./embed ./raft ./recipes
 
-race: ## the packages with goroutines under the race detector; some with PART=2/6, or PART=today as in CI. It needs a C compiler
+race: ## the packages with goroutines under the race detector; some with PART=2/6, or PART=today. It needs a C compiler
 	tools/race.sh $(PART)
 
 fuzz: ## every fuzz target for T=60s; some of them with PART=2/6 or PART=today

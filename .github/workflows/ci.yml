@@ -47,7 +47,7 @@ jobs:
           init-shell: none
       # The script installs packages, and its suites create network namespaces. sudo would drop Go from PATH.
       # Two suites start an engine that needs version 1 of cgroups, which this runner lacks.
-      - run: sudo env "PATH=$PATH" CI_MINUTES=90 .ci/run -skip containers,kubernetes
+      - run: sudo env "PATH=$PATH" CI_MINUTES=600 .ci/run -skip containers,kubernetes
 
   containers:
     name: The image on its real bases

@@ -103,10 +103,7 @@ func run(ctx context.Context, names []string) error {
 		}
 	}
 	results := runAll(env, chosen)
-	for _, s := range chosen[len(results):] {
-		fmt.Printf("%s: not run: the time of -within has passed\n", s.name)
-	}
-	return printResults(results)
+	return printResults(results, chosen[len(results):])
 }
 
 // result is the outcome of one suite.
@@ -230,7 +227,7 @@ func (s spec) checkNeeds() error {
 	return nil
 }
 
-func printResults(results []result) error {
+func printResults(results []result, notRun []spec) error {
 	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "\nsuite\tchecks passed\tseconds\tCPU seconds\tresult")
 	failed := 0
@@ -241,7 +238,14 @@ func printResults(results []result) error {
 		}
 		fmt.Fprintf(table, "%s\t%d\t%.0f\t%.0f\t%s\n", r.name, r.passed, r.took.Seconds(), r.cpu.Seconds(), verdict)
 	}
-	fmt.Fprintf(table, "%d passed, %d failed\n", len(results)-failed, failed)
+	for _, s := range notRun {
+		fmt.Fprintf(table, "%s\t-\t-\t-\tnot run: the time of -within had passed\n", s.name)
+	}
+	summary := fmt.Sprintf("%d passed, %d failed", len(results)-failed, failed)
+	if len(notRun) > 0 {
+		summary += fmt.Sprintf(", %d skipped", len(notRun))
+	}
+	fmt.Fprintln(table, summary)
 	if err := table.Flush(); err != nil || failed == 0 {
 		return err
 	}

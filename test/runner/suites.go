@@ -188,6 +188,9 @@ var suites = []spec{
 	shell("long", "all tests of go test ./..., including the long ones that it skips", func() string {
 		return "go test -timeout 30m -run . ./..."
 	}).alone(),
+	shell("released-formats", "each release's interfaces still exist, and its data still opens", func() string {
+		return goTest + "-run . ./test/released"
+	}),
 	shell("sim", "the metadata quorum in a simulation: -rounds seeds, or one -seed", func() string {
 		return goTest + "./internal/testing/sim" + simFlags("-run TestKRaft")
 	}),
@@ -241,12 +244,13 @@ var groups = []group{
 	{"linearizability", "linearizability-ensemble linearizability-standalone", ""},
 	{"packages", "deb rpm reproducible", "deb"},
 	{"rollback", "rollback-cluster rollback-ensemble rollback-folders rollback-features", ""},
+	{"released", "behaviour previous-manual rollback released-formats", ""},
 	{"faults", "disk-faults memory-limit", ""},
 	{"canaries", "canaries-kafka canaries-zookeeper", ""},
 	// CI always runs these. The longest come first, so that the jobs end at about the same time.
-	{"ci", "zkmode lifecycle chaos mixed mirror failover mixed-secure zk-mixed linearizability drills behaviour manual previous-manual backup backup-file balancing tiered start-scripts", ""},
-	// CI runs as many of these as it has time for. Slow ones stand apart, so that no day begins with two of them.
-	{"ci-extra", "clock-jumps security-parsers key-stores java-clients kubernetes chart logins avro console strimzi acl memory-cgroup java-smoke differential avro-confluent streams-backups raftkv security-zk containers schema-formats recipes curator-tests flink spring", ""},
+	{"ci", "zkmode lifecycle chaos-kraft chaos-zkmode chaos-blackouts mixed mirror failover mixed-secure zk-mixed linearizability drills behaviour manual previous-manual backup backup-file balancing tiered start-scripts", ""},
+	// CI runs as many of these as it has time for.
+	{"ci-extra", "clock-jumps security-parsers key-stores java-clients kubernetes chart logins avro console strimzi acl memory-cgroup java-smoke differential avro-confluent streams-backups raftkv security-zk containers schema-formats recipes curator-tests flink spring chaos-canary", ""},
 }
 
 // choose returns the suites that the names stand for, each once.
