@@ -20,6 +20,7 @@ import (
 var (
 	duration  = flag.Duration("explore.time", 0, "how long to search; 0: one seed for each worker")
 	firstSeed = flag.Uint64("explore.seed", 1, "the first seed of TestExplore; 0: a fresh one")
+	seeds     = flag.Uint64("explore.seeds", 0, "how many seeds to run, however long that takes; 0: use -explore.time")
 	workers   = flag.Int("explore.workers", runtime.GOMAXPROCS(0), "how many schedules run at once")
 	failures  = flag.Int("explore.failures", 1, "the number of failures that ends a search")
 	shrinking = flag.Duration("explore.shrink", 2*time.Minute, "how long to shrink each failure")
@@ -32,6 +33,7 @@ var (
 // call RunSchedules and Explore.
 type Explorer struct {
 	Package  string // as go test names it, for the command that repeats a failure
+	Tags     string // the build flags of that command, if -tags=long is not enough
 	Language Language
 	Generate func(seed uint64) Schedule
 	// Run executes a schedule, and fails the test at the first violation. Because that may end the test's
@@ -101,7 +103,7 @@ func inChildProcess(t *testing.T) Runner {
 func (e Explorer) Explore(t *testing.T) {
 	search := Search{
 		Generate: e.Generate, Run: inChildProcess(t), Paths: e.Paths, ExtraSeed: e.ExtraSeed,
-		FirstSeed: *firstSeed, Duration: *duration, Workers: *workers, MaxFailures: *failures,
+		FirstSeed: *firstSeed, Seeds: *seeds, Duration: *duration, Workers: *workers, MaxFailures: *failures,
 	}
 	for kind := range strings.FieldsFuncSeq(*kinds, func(r rune) bool { return r == ';' }) {
 		search.Kinds = append(search.Kinds, Kind(kind))
@@ -148,7 +150,8 @@ func (e Explorer) save(t *testing.T, f Failure, suffix string) string {
 			t.Error(err)
 		}
 	}
-	return "go test " + e.Package + " -run TestSchedules -cpu 1 -explore.schedule=" + path + ".txt"
+	return fmt.Sprintf("go test %s %s -run TestSchedules -cpu 1 -explore.schedule=%s.txt",
+		cmp.Or(e.Tags, "-tags=long"), e.Package, path)
 }
 
 // CheckGenerator checks that seeds give repeatable schedules, which parse and together use every action.

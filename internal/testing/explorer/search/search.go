@@ -40,12 +40,14 @@ type Failure struct {
 	Log       string
 }
 
-// Search says which seeds to run. It ends when the time is up or when it has MaxFailures.
+// Search says which seeds to run. It ends when it has run its Seeds or, without those, when the time is up.
+// It also ends when it has MaxFailures.
 type Search struct {
 	Generate    func(seed uint64) Schedule
 	Run         Runner
 	Paths       []string // the Summary lists these even if no run reaches them
 	FirstSeed   uint64
+	Seeds       uint64 // how many, from FirstSeed on. Extra seeds do not count
 	Duration    time.Duration
 	Workers     int
 	MaxFailures int
@@ -62,7 +64,7 @@ type Summary struct {
 	Reached  map[string]int // the number of runs that reached each recovery path and check
 }
 
-// Explore runs the search. Every worker runs at least one seed.
+// Explore runs the search. Unless it has fewer Seeds, every worker runs at least one.
 func (s Search) Explore() Summary {
 	summary := Summary{Reached: map[string]int{}}
 	for _, path := range s.Paths {
@@ -70,8 +72,12 @@ func (s Search) Explore() Summary {
 	}
 	var mu sync.Mutex
 	var workers sync.WaitGroup
-	deadline, next := time.Now().Add(s.Duration), s.FirstSeed+uint64(s.Workers)
-	for worker := range uint64(s.Workers) {
+	count := uint64(s.Workers)
+	if s.Seeds > 0 {
+		count = min(count, s.Seeds)
+	}
+	deadline, next := time.Now().Add(s.Duration), s.FirstSeed+count
+	for worker := range count {
 		workers.Go(func() {
 			for seed, more := s.FirstSeed+worker, true; more; {
 				schedule := s.Generate(seed)
@@ -96,7 +102,11 @@ func (s Search) Explore() Summary {
 				if !extra {
 					seed, next = next, next+1
 				}
-				more = time.Now().Before(deadline) && len(summary.Failures) < s.MaxFailures
+				more = time.Now().Before(deadline)
+				if s.Seeds > 0 {
+					more = extra || seed-s.FirstSeed < s.Seeds
+				}
+				more = more && len(summary.Failures) < s.MaxFailures
 				mu.Unlock()
 			}
 		})

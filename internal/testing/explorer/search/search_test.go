@@ -62,3 +62,20 @@ func TestExtraSeedsDisplaceNoOthers(t *testing.T) {
 		t.Errorf("ran %v, want %v", seeds, want)
 	}
 }
+
+func TestANumberOfSeedsGivesTheSameRunsWithAnyWorkers(t *testing.T) {
+	for _, workers := range []int{1, 2, 8} {
+		var seeds []uint64
+		Search{
+			Generate:  func(uint64) Schedule { return Schedule{} },
+			Run:       func(Schedule) (Result, string) { return Result{Violation: &Violation{}}, "" },
+			OnFailure: func(f Failure) { seeds = append(seeds, f.Seed) },
+			ExtraSeed: func(after uint64) (uint64, bool) { return 100, after == 7 },
+			FirstSeed: 5, Seeds: 3, Workers: workers, MaxFailures: 100,
+		}.Explore()
+		slices.Sort(seeds)
+		if want := []uint64{5, 6, 7, 100}; !slices.Equal(seeds, want) {
+			t.Errorf("%d workers ran %v, want %v", workers, seeds, want)
+		}
+	}
+}

@@ -11,10 +11,6 @@ var explorer = search.Explorer{
 	Paths: coveragePaths(),
 }
 
-func TestSchedules(t *testing.T) { explorer.RunSchedules(t, "testdata/schedules/*.txt") }
-
-func TestExplore(t *testing.T) { explorer.Explore(t) }
-
 func TestGeneratedSchedulesParseAndUseEveryAction(t *testing.T) { explorer.CheckGenerator(t) }
 
 func TestCanariesStillApply(t *testing.T) {
