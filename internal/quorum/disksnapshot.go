@@ -79,13 +79,13 @@ func (s *diskStore) removeDownload() {
 func (s *diskStore) InstallSnapshot(id kraft.SnapshotID) error {
 	p := s.download
 	if p.file == nil || p.id != id {
-		return errNoSnapshot
+		return ErrNoSnapshot
 	}
 	st, err := p.file.Stat()
 	if err != nil {
 		return err
 	}
-	if _, err := streamSnapshot(&diskSnapshotFile{p.file, st.Size()}, id, ignoreRecord); err != nil {
+	if err := VerifySnapshot(&diskSnapshotFile{p.file, st.Size()}, id); err != nil {
 		s.removeDownload()
 		return err
 	}
@@ -117,7 +117,7 @@ func (s *diskStore) OpenSnapshot(id kraft.SnapshotID) (SnapshotFile, error) {
 func openSnapshot(fsys vfs.FS, name string) (SnapshotFile, error) {
 	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, errNoSnapshot
+		return nil, ErrNoSnapshot
 	}
 	if err != nil {
 		return nil, err
@@ -181,7 +181,7 @@ func (s *diskStore) bootstrapRecords() ([][]byte, error) {
 	legacyPath := filepath.Join(s.logDir, "bootstrap.checkpoint")
 	for _, name := range [...]string{s.snapshotPath(kraft.SnapshotID{}), legacyPath} {
 		f, err := openSnapshot(s.fs, name)
-		if errors.Is(err, errNoSnapshot) {
+		if errors.Is(err, ErrNoSnapshot) {
 			continue
 		}
 		if err != nil {

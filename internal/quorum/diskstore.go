@@ -128,7 +128,7 @@ func (s *diskStore) Load() (kraft.DiskState, error) {
 		return out, err
 	}
 	// The snapshot is verified first, because reconcileWithSnapshots deletes what the snapshot replaces.
-	if err := loadSnapshotControls(s, &out); err != nil {
+	if err := LoadSnapshotControls(s, &out); err != nil {
 		return out, fmt.Errorf("%s: %w", s.snapshotPath(newestSnapshot(out.Log.Snapshots)), err)
 	}
 	if err := s.reconcileWithSnapshots(&out.Log); err != nil {
@@ -161,7 +161,7 @@ func (s *diskStore) listSnapshots() (ids []kraft.SnapshotID, err error) {
 		}
 		return nil
 	})
-	slices.SortFunc(ids, compareSnapshotIDs)
+	slices.SortFunc(ids, CompareSnapshotIDs)
 	return ids, err
 }
 

@@ -292,7 +292,7 @@ func (e *Engine) performNonAppend(op kraft.DiskOp) error {
 
 func (e *Engine) installSnapshot(id kraft.SnapshotID) error {
 	if err := e.store.InstallSnapshot(id); err != nil {
-		if !errors.Is(err, errBadSnapshot) && !errors.Is(err, errNoSnapshot) {
+		if !errors.Is(err, errBadSnapshot) && !errors.Is(err, ErrNoSnapshot) {
 			return err
 		}
 		e.cfg.Logger.Error("cannot install the snapshot that was fetched from the leader", "snapshot", id.String(), "error", err)

@@ -39,7 +39,7 @@ func (q *Quorum) OpenSnapshot(ctx context.Context, end int64) (*Snapshot, error)
 		switch {
 		case int64(newest.Offset) >= end:
 			s, err := openRecords(q.store, newest)
-			if !errors.Is(err, errNoSnapshot) || newest == missing {
+			if !errors.Is(err, ErrNoSnapshot) || newest == missing {
 				return s, err
 			}
 			missing = newest // A snapshot from the leader may just have replaced it.

@@ -2,7 +2,6 @@ package quorum
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -78,7 +77,7 @@ func (s *MemStore) Load() (kraft.DiskState, error) {
 		out.Election = *s.election
 	}
 	out.Log = kraft.Log{Start: s.start, End: s.end(), Snapshots: sortedSnapshotIDs(s.snapshots)}
-	if err := loadSnapshotControls(s, &out); err != nil {
+	if err := LoadSnapshotControls(s, &out); err != nil {
 		return out, err
 	}
 	for _, b := range s.batches {
@@ -90,47 +89,15 @@ func (s *MemStore) Load() (kraft.DiskState, error) {
 	return out, nil
 }
 
-// loadSnapshotControls verifies the newest snapshot, or the bootstrap snapshot if there is no other, and puts
-// its voter set and kraft.version at the front of out.Control.
-func loadSnapshotControls(s Store, out *kraft.DiskState) error {
-	id := newestSnapshot(out.Log.Snapshots)
-	f, err := s.OpenSnapshot(id)
-	if errors.Is(err, errNoSnapshot) && id == (kraft.SnapshotID{}) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	h, err := streamSnapshot(f, id, ignoreRecord)
-	out.Control = append(h.controls(), out.Control...)
-	return err
-}
-
-// newestSnapshot returns the last of ids, or the id of the bootstrap snapshot if ids is empty.
-func newestSnapshot(ids []kraft.SnapshotID) (id kraft.SnapshotID) {
-	if n := len(ids); n > 0 {
-		id = ids[n-1]
-	}
-	return id
-}
-
-func sortedSnapshotIDs[V any](m map[kraft.SnapshotID]V) []kraft.SnapshotID {
+func sortedSnapshotIDs(m map[kraft.SnapshotID][]byte) []kraft.SnapshotID {
 	var ids []kraft.SnapshotID
 	for id := range m {
 		if id != (kraft.SnapshotID{}) {
 			ids = append(ids, id)
 		}
 	}
-	slices.SortFunc(ids, compareSnapshotIDs)
+	slices.SortFunc(ids, CompareSnapshotIDs)
 	return ids
-}
-
-func compareSnapshotIDs(a, b kraft.SnapshotID) int {
-	if a.Epoch != b.Epoch {
-		return int(a.Epoch) - int(b.Epoch)
-	}
-	return int(a.Offset - b.Offset)
 }
 
 // SaveElection implements Store.
@@ -220,7 +187,7 @@ func (s *MemStore) DiscardSnapshot(id kraft.SnapshotID) error { delete(s.downloa
 func (s *MemStore) InstallSnapshot(id kraft.SnapshotID) error {
 	data := s.downloads[id]
 	delete(s.downloads, id)
-	if _, err := streamSnapshot(memSnapshotFile{bytes.NewReader(data)}, id, ignoreRecord); err != nil {
+	if err := VerifySnapshot(memSnapshotFile{bytes.NewReader(data)}, id); err != nil {
 		return err
 	}
 	s.snapshots[id] = data
@@ -233,7 +200,7 @@ func (s *MemStore) InstallSnapshot(id kraft.SnapshotID) error {
 func (s *MemStore) OpenSnapshot(id kraft.SnapshotID) (SnapshotFile, error) {
 	data, ok := s.snapshots[id]
 	if !ok {
-		return nil, errNoSnapshot
+		return nil, ErrNoSnapshot
 	}
 	return memSnapshotFile{bytes.NewReader(data)}, nil
 }

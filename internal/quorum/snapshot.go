@@ -13,10 +13,10 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-var (
-	errNoSnapshot  = errors.New("no such snapshot")
-	errBadSnapshot = errors.New("unusable snapshot")
-)
+// ErrNoSnapshot is the error of Store.OpenSnapshot for an id that the store does not have.
+var ErrNoSnapshot = errors.New("no such snapshot")
+
+var errBadSnapshot = errors.New("unusable snapshot")
 
 const (
 	maxBatchBytes         = 8 << 20   // The largest batch that a leader may append.
@@ -114,6 +114,12 @@ func readSnapshot(f SnapshotFile, id kraft.SnapshotID, onRecord func([]byte) boo
 func streamSnapshot(f SnapshotFile, id kraft.SnapshotID, onRecord func([]byte) bool) (snapshotHeader, error) {
 	r := snapshotReader{header: snapshotHeader{id: id}, onRecord: onRecord, reuseBuffer: true}
 	return r.read(f)
+}
+
+// VerifySnapshot reads a whole snapshot, and returns an error if it is damaged or incomplete.
+func VerifySnapshot(f SnapshotFile, id kraft.SnapshotID) error {
+	_, err := streamSnapshot(f, id, ignoreRecord)
+	return err
 }
 
 // ignoreRecord is the callback for a streamSnapshot that only verifies.

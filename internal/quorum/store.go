@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"errors"
 	"io"
 
 	"github.com/kalda/kalda/internal/core/kraft"
@@ -35,7 +36,7 @@ type Store interface {
 	WriteSnapshotChunk(id kraft.SnapshotID, position int64, data []byte) error
 	DiscardSnapshot(id kraft.SnapshotID) error
 	InstallSnapshot(id kraft.SnapshotID) error
-	// OpenSnapshot opens a complete snapshot for reading. It returns errNoSnapshot if there is none with that
+	// OpenSnapshot opens a complete snapshot for reading. It returns ErrNoSnapshot if there is none with that
 	// id.
 	OpenSnapshot(id kraft.SnapshotID) (SnapshotFile, error)
 	// CreateSnapshot starts a snapshot of this node's own state.
@@ -56,4 +57,38 @@ type SnapshotWriter interface {
 	io.Writer
 	Commit() error
 	Abort()
+}
+
+// LoadSnapshotControls is the part of Store.Load that reads a snapshot. It verifies the newest one in
+// out.Log.Snapshots, or the bootstrap snapshot if there is no other, and puts its voter set and kraft.version
+// at the front of out.Control.
+func LoadSnapshotControls(s Store, out *kraft.DiskState) error {
+	id := newestSnapshot(out.Log.Snapshots)
+	f, err := s.OpenSnapshot(id)
+	if errors.Is(err, ErrNoSnapshot) && id == (kraft.SnapshotID{}) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	h, err := streamSnapshot(f, id, ignoreRecord)
+	out.Control = append(h.controls(), out.Control...)
+	return err
+}
+
+// newestSnapshot returns the last of ids, or the id of the bootstrap snapshot if ids is empty.
+func newestSnapshot(ids []kraft.SnapshotID) (id kraft.SnapshotID) {
+	if n := len(ids); n > 0 {
+		id = ids[n-1]
+	}
+	return id
+}
+
+// CompareSnapshotIDs orders snapshots from the oldest to the newest, as Store.Load must list them.
+func CompareSnapshotIDs(a, b kraft.SnapshotID) int {
+	if a.Epoch != b.Epoch {
+		return int(a.Epoch) - int(b.Epoch)
+	}
+	return int(a.Offset - b.Offset)
 }
