@@ -9,6 +9,11 @@ import (
 	"github.com/kalda/kalda/internal/peer"
 )
 
+// snapshotBytes is a SnapshotFile in memory.
+type snapshotBytes struct{ *bytes.Reader }
+
+func (snapshotBytes) Close() error { return nil }
+
 func FuzzSnapshotFile(f *testing.F) {
 	dir := "testdata/golden/standalone/" + partitionDir
 	b, err := os.ReadFile(dir + "/00000000000000000048-0000000001.checkpoint")
@@ -17,7 +22,7 @@ func FuzzSnapshotFile(f *testing.F) {
 	}
 	f.Add(b)
 	f.Fuzz(func(_ *testing.T, b []byte) {
-		_, _ = readSnapshot(memSnapshotFile{bytes.NewReader(b)}, kraft.SnapshotID{Offset: 48, Epoch: 1}, ignoreRecord)
+		_, _ = readSnapshot(snapshotBytes{bytes.NewReader(b)}, kraft.SnapshotID{Offset: 48, Epoch: 1}, ignoreRecord)
 		_, _ = kraft.ParseBatches(b)
 	})
 }

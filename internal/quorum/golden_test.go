@@ -199,7 +199,7 @@ func TestGoldenSnapshotsRoundTrip(t *testing.T) {
 				t.Fatal(name)
 			}
 			var recs [][]byte
-			h, err := readSnapshot(memSnapshotFile{bytes.NewReader(want)}, id, func(r []byte) bool {
+			h, err := readSnapshot(snapshotBytes{bytes.NewReader(want)}, id, func(r []byte) bool {
 				recs = append(recs, r)
 				return true
 			})

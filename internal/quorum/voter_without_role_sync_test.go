@@ -43,7 +43,7 @@ func TestVoterReportsOnlyDurableRecordsAfterKill(t *testing.T) {
 		check(err, killed.SaveElection(kraft.Election{Epoch: 1, Leader: 2, Voted: kraft.Key{ID: kraft.NoID}}),
 			killed.Sync(), killed.Append([]kraft.Batch{{Data: data}}))
 
-		cfg := newVoterEngine(t, &ioRecorder{MemStore: NewMemStore()}, 1, 2, 3).cfg
+		cfg := VoterConfig(1, 2, 3)
 		cfg.Core.CanVote = canVote
 		var sent fetchRecorder
 		e, err := NewEngine(cfg, open(disk), newListMachine(), &sent, now)

@@ -10,6 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/quorum"
+	"github.com/kalda/kalda/internal/quorum/quorumtest"
 )
 
 // KRaft is one simulated metadata quorum.
@@ -130,7 +131,7 @@ func (k *KRaft) build() {
 		}
 	}
 	for i := range k.Voters + k.Observers {
-		n := &kraftNode{k: k, id: kraft.ID(i + 1), store: quorum.NewMemStore()}
+		n := &kraftNode{k: k, id: kraft.ID(i + 1), store: quorumtest.NewMemStore()}
 		n.cfg = k.coreConfig(n.id, voters)
 		if k.Dynamic && i < k.Voters {
 			n.store.PutSnapshot(kraft.SnapshotID{}, bootstrapSnapshot(voters))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/kraft"
 	"github.com/kalda/kalda/internal/quorum"
+	"github.com/kalda/kalda/internal/quorum/quorumtest"
 )
 
 // kraftNode is one replica: a disk that outlives its engines.
@@ -16,9 +17,9 @@ type kraftNode struct {
 	k        *KRaft
 	id       kraft.ID
 	cfg      kraft.Config
-	store    *quorum.MemStore
-	replaced *quorum.MemStore // the disk it had before replaceDisk
-	engine   *quorum.Engine   // nil: down
+	store    *quorumtest.MemStore
+	replaced *quorumtest.MemStore // the disk it had before replaceDisk
+	engine   *quorum.Engine       // nil: down
 	m        *machine
 	boots    int
 	applied  int64 // the most that a machine of this node ever had
@@ -208,7 +209,7 @@ func (k *KRaft) carry(from, to kraft.ID, deliver func()) {
 
 // riskyStore is the disk while the power may fail: before an operation, or in its middle.
 type riskyStore struct {
-	*quorum.MemStore
+	*quorumtest.MemStore
 	n *kraftNode
 }
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/kraft"
-	"github.com/kalda/kalda/internal/quorum"
+	"github.com/kalda/kalda/internal/quorum/quorumtest"
 )
 
 // reconfigure plays an impatient operator, who asks every node that believes it leads for changes.
@@ -69,7 +69,7 @@ func (k *KRaft) canLoseDisk(voters []kraft.Voter) bool {
 func (k *KRaft) replaceDisk(n *kraftNode) {
 	n.crash()
 	k.lostDisk = n.cfg.Self
-	n.replaced, n.store, n.applied = n.store, quorum.NewMemStore(), 0
+	n.replaced, n.store, n.applied = n.store, quorumtest.NewMemStore(), 0
 	n.cfg.Self.Dir[0]++
 	n.cfg.StaticVoters = nil
 	delete(k.check.epochs, n.id)

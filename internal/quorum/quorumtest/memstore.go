@@ -1,4 +1,5 @@
-package quorum
+// Package quorumtest is a quorum.Store in memory, for the simulation and for tests.
+package quorumtest
 
 import (
 	"bytes"
@@ -7,9 +8,10 @@ import (
 	"slices"
 
 	"github.com/kalda/kalda/internal/core/kraft"
+	"github.com/kalda/kalda/internal/quorum"
 )
 
-// MemStore is a Store in memory, for the simulation and for tests. It can simulate the losses of a crash.
+// MemStore is a quorum.Store in memory that can simulate the losses of a crash.
 type MemStore struct {
 	election        *kraft.Election
 	durableElection *kraft.Election
@@ -64,7 +66,7 @@ func (s *MemStore) end() kraft.Offset {
 	return s.start
 }
 
-// Load implements Store.
+// Load implements quorum.Store.
 func (s *MemStore) Load() (kraft.DiskState, error) {
 	if ids := sortedSnapshotIDs(s.snapshots); len(ids) > 0 && ids[len(ids)-1].Offset > s.end() {
 		// The power failed after a snapshot was stored and before the log was synced or emptied.
@@ -77,7 +79,7 @@ func (s *MemStore) Load() (kraft.DiskState, error) {
 		out.Election = *s.election
 	}
 	out.Log = kraft.Log{Start: s.start, End: s.end(), Snapshots: sortedSnapshotIDs(s.snapshots)}
-	if err := LoadSnapshotControls(s, &out); err != nil {
+	if err := quorum.LoadSnapshotControls(s, &out); err != nil {
 		return out, err
 	}
 	for _, b := range s.batches {
@@ -96,14 +98,14 @@ func sortedSnapshotIDs(m map[kraft.SnapshotID][]byte) []kraft.SnapshotID {
 			ids = append(ids, id)
 		}
 	}
-	slices.SortFunc(ids, CompareSnapshotIDs)
+	slices.SortFunc(ids, quorum.CompareSnapshotIDs)
 	return ids
 }
 
-// SaveElection implements Store.
+// SaveElection implements quorum.Store.
 func (s *MemStore) SaveElection(e kraft.Election) error { s.election = &e; return nil }
 
-// Append implements Store.
+// Append implements quorum.Store.
 func (s *MemStore) Append(batches []kraft.Batch) error {
 	for _, b := range batches {
 		if b.Base != s.end() {
@@ -114,13 +116,13 @@ func (s *MemStore) Append(batches []kraft.Batch) error {
 	return nil
 }
 
-// Sync implements Store.
+// Sync implements quorum.Store.
 func (s *MemStore) Sync() error {
 	s.synced, s.durableElection = len(s.batches), s.election
 	return nil
 }
 
-// Truncate implements Store.
+// Truncate implements quorum.Store.
 func (s *MemStore) Truncate(to kraft.Offset) error {
 	for n := len(s.batches); n > 0 && s.batches[n-1].Last >= to; n-- {
 		s.batches = s.batches[:n-1]
@@ -130,7 +132,7 @@ func (s *MemStore) Truncate(to kraft.Offset) error {
 	return nil
 }
 
-// Read implements Store.
+// Read implements quorum.Store.
 func (s *MemStore) Read(from, bound kraft.Offset, limit int) ([]byte, error) {
 	i, ok := slices.BinarySearchFunc(s.batches, from, func(b kraft.Batch, o kraft.Offset) int {
 		return int(b.Base - o)
@@ -148,10 +150,10 @@ func (s *MemStore) Read(from, bound kraft.Offset, limit int) ([]byte, error) {
 	return out, nil
 }
 
-// Roll implements Store. A MemStore has no segments.
+// Roll implements quorum.Store. A MemStore has no segments.
 func (s *MemStore) Roll() error { return nil }
 
-// Trim implements Store.
+// Trim implements quorum.Store.
 func (s *MemStore) Trim(start kraft.Offset) error {
 	n := 0
 	for n < len(s.batches) && s.batches[n].Last < start {
@@ -166,7 +168,7 @@ func (s *MemStore) removeSnapshotsBelow(start kraft.Offset) {
 	maps.DeleteFunc(s.snapshots, func(id kraft.SnapshotID, _ []byte) bool { return id.Offset < start })
 }
 
-// LogSize implements Store.
+// LogSize implements quorum.Store.
 func (s *MemStore) LogSize() (n int64) {
 	for _, b := range s.batches {
 		n += int64(len(b.Data))
@@ -174,20 +176,20 @@ func (s *MemStore) LogSize() (n int64) {
 	return n
 }
 
-// WriteSnapshotChunk implements Store.
+// WriteSnapshotChunk implements quorum.Store.
 func (s *MemStore) WriteSnapshotChunk(id kraft.SnapshotID, position int64, data []byte) error {
 	s.downloads[id] = append(slices.Clip(s.downloads[id][:min(position, int64(len(s.downloads[id])))]), data...)
 	return nil
 }
 
-// DiscardSnapshot implements Store.
+// DiscardSnapshot implements quorum.Store.
 func (s *MemStore) DiscardSnapshot(id kraft.SnapshotID) error { delete(s.downloads, id); return nil }
 
-// InstallSnapshot implements Store.
+// InstallSnapshot implements quorum.Store.
 func (s *MemStore) InstallSnapshot(id kraft.SnapshotID) error {
 	data := s.downloads[id]
 	delete(s.downloads, id)
-	if err := VerifySnapshot(memSnapshotFile{bytes.NewReader(data)}, id); err != nil {
+	if err := quorum.VerifySnapshot(memSnapshotFile{bytes.NewReader(data)}, id); err != nil {
 		return err
 	}
 	s.snapshots[id] = data
@@ -196,21 +198,21 @@ func (s *MemStore) InstallSnapshot(id kraft.SnapshotID) error {
 	return nil
 }
 
-// OpenSnapshot implements Store.
-func (s *MemStore) OpenSnapshot(id kraft.SnapshotID) (SnapshotFile, error) {
+// OpenSnapshot implements quorum.Store.
+func (s *MemStore) OpenSnapshot(id kraft.SnapshotID) (quorum.SnapshotFile, error) {
 	data, ok := s.snapshots[id]
 	if !ok {
-		return nil, ErrNoSnapshot
+		return nil, quorum.ErrNoSnapshot
 	}
 	return memSnapshotFile{bytes.NewReader(data)}, nil
 }
 
-// CreateSnapshot implements Store.
-func (s *MemStore) CreateSnapshot(id kraft.SnapshotID) (SnapshotWriter, error) {
+// CreateSnapshot implements quorum.Store.
+func (s *MemStore) CreateSnapshot(id kraft.SnapshotID) (quorum.SnapshotWriter, error) {
 	return &memSnapshotWriter{store: s, id: id}, nil
 }
 
-// Close implements Store.
+// Close implements quorum.Store.
 func (s *MemStore) Close() error { return nil }
 
 type memSnapshotFile struct{ *bytes.Reader }
