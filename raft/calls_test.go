@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 func TestCommandSizes(t *testing.T) {
@@ -127,7 +127,7 @@ func TestFailingApplyStopsTheNode(t *testing.T) {
 func TestFailingSyncStopsTheNode(t *testing.T) {
 	withCluster(t, 1, func(c *cluster) {
 		c.start(1)
-		c.faults[1].Fail(vfs.OpSync, ".log", 1, vfs.Fault{Err: syscall.EIO})
+		c.faults[1].Fail(vfstest.OpSync, ".log", 1, vfstest.Fault{Err: syscall.EIO})
 		wantError(c, c.tryPropose(1, "x"), "sync", ErrOutcomeUnknown, ErrClosed, syscall.EIO)
 	})
 }

@@ -16,6 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/transport/memnet"
 )
 
@@ -67,7 +68,7 @@ type cluster struct {
 	config   Config  // of the nodes that start next
 	template journal // likewise
 	disks    map[int]*vfs.Mem
-	faults   map[int]*vfs.Faults
+	faults   map[int]*vfstest.Faults
 	nodes    map[int]*Node
 	states   map[int]*journal
 	stored   map[int]*storedJournal // the members in it have a durable machine
@@ -81,7 +82,7 @@ func withCluster(t *testing.T, size int, test func(*cluster)) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &cluster{
 			T: t, net: memnet.New(), config: Config{Dir: "/var/lib/raft"},
-			disks: map[int]*vfs.Mem{}, faults: map[int]*vfs.Faults{}, nodes: map[int]*Node{}, states: map[int]*journal{},
+			disks: map[int]*vfs.Mem{}, faults: map[int]*vfstest.Faults{}, nodes: map[int]*Node{}, states: map[int]*journal{},
 		}
 		c.net.SetLatency(time.Millisecond)
 		for id := range size {
@@ -130,7 +131,7 @@ func (c *cluster) open(id int) error {
 	}
 	cfg, state := c.config, c.template
 	cfg.ID, cfg.Logger = id, slog.New(slog.NewTextHandler(c.Output(), nil)).With("node", id)
-	c.faults[id] = vfs.NewFaults(c.disks[id])
+	c.faults[id] = vfstest.NewFaults(c.disks[id])
 	var machine StateMachine = &state
 	if stored := c.stored[id]; stored != nil {
 		machine = stored.open(&state)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
@@ -97,7 +98,7 @@ func TestReadErrorIsNotDamage(t *testing.T) {
 		c.start(1)
 		c.proposeAroundSnapshots()
 		c.stop(1)
-		c.faults[1].Fail(vfs.OpRead, "1.checkpoint", 1, vfs.Fault{Err: syscall.EIO})
+		c.faults[1].Fail(vfstest.OpRead, "1.checkpoint", 1, vfstest.Fault{Err: syscall.EIO})
 		_, err := open(c.config, &journal{}, c.faults[1], c.net.Host(host(1)))
 		wantError(c, err, ".checkpoint", syscall.EIO)
 	})
@@ -198,7 +199,7 @@ func TestPowerLossAtEveryStepOfARepair(t *testing.T) {
 			damaged, other := c.disks[1], c.disks[size]
 			for limit, finished := 1, false; !finished; limit++ {
 				disk := damaged.AfterKill()
-				faults := vfs.NewFaults(disk)
+				faults := vfstest.NewFaults(disk)
 				faults.HaltAfter(limit)
 				n, err := open(c.config, &journal{}, faults, c.net.Host(host(1)))
 				if finished = err == nil; finished {

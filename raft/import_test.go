@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 func (c *cluster) export(id int) []byte {
@@ -148,7 +149,7 @@ func TestPowerLossAtEveryStepOfAnImport(t *testing.T) {
 					c.must(c.importInto(2, snapshot))
 					c.start(2)
 				}
-				faults := vfs.NewFaults(disk)
+				faults := vfstest.NewFaults(disk)
 				faults.HaltAfter(limit)
 				c.config.ID = 1
 				importErr := importSnapshot(c.config, bytes.NewReader(snapshot), faults)

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 func TestOpenRefusesBadInput(t *testing.T) {
@@ -63,7 +64,7 @@ func TestPowerLossAtEveryFileOperation(t *testing.T) {
 		withCluster(t, 1, func(c *cluster) {
 			c.config.ID, c.config.SnapshotBytes, c.config.SegmentBytes = 1, 200, 100
 			disk, acknowledged := vfs.NewMem(), 0
-			faults := vfs.NewFaults(disk)
+			faults := vfstest.NewFaults(disk)
 			faults.HaltAfter(limit)
 			if n, err := open(c.config, &journal{}, faults, c.net.Host(host(1))); err == nil {
 				for c.nodes[1] = n; acknowledged < len(commands) && c.tryPropose(1, commands[acknowledged]) == nil; {

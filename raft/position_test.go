@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 // storedJournal is what a durableJournal has committed. It outlasts the node.
@@ -218,7 +218,7 @@ func TestPowerLossWhileADurableMachineGetsASnapshot(t *testing.T) {
 	for limit, finished := 1, false; !finished && !t.Failed(); limit++ {
 		withDurableCluster(t, 3, func(c *cluster) {
 			commands := c.leaveThreeBehind()
-			faults, state := vfs.NewFaults(c.disks[3]), &journal{}
+			faults, state := vfstest.NewFaults(c.disks[3]), &journal{}
 			faults.HaltAfter(limit)
 			c.config.ID = 3
 			if n, err := open(c.config, c.stored[3].open(state), faults, c.net.Host(host(3))); err == nil {

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 const logDir = "/var/lib/raft/__cluster_metadata-0/"
@@ -89,7 +89,7 @@ func TestFailedSnapshotIsDiscarded(t *testing.T) {
 			return errors.New("broken")
 		}
 		c.start(1)
-		c.faults[1].Fail(vfs.OpOpen, ".part", 1, vfs.Fault{Err: syscall.ENOSPC})
+		c.faults[1].Fail(vfstest.OpOpen, ".part", 1, vfstest.Fault{Err: syscall.ENOSPC})
 		for _, command := range numbered(3) {
 			c.propose(1, command)
 			time.Sleep(2 * time.Second)

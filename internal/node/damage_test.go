@@ -17,6 +17,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/journal"
 	"github.com/kalda/kalda/internal/disk/sidefile"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/testing/long"
@@ -46,7 +47,7 @@ func filesOf(t *testing.T, fsys vfs.FS, dir string) (names []string) {
 func TestFaults_FlippedBytes(t *testing.T) {
 	long.Test(t)
 	m := emptyDisk(t)
-	f := vfs.NewFaults(m)
+	f := vfstest.NewFaults(m)
 	r := mustBoot(t, f)
 	l := newLedger()
 	l.small = true

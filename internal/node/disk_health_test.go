@@ -7,18 +7,19 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 // A failed sync takes even the only directory offline, and the next start does not trust its logs.
 func TestFaults_OnlyDirFails(t *testing.T) {
-	disk := vfs.NewFaults(emptyDisk(t))
+	disk := vfstest.NewFaults(emptyDisk(t))
 	r, l := mustBoot(t, disk, "log.dirs=/a"), newLedger()
 	err := errors.Join(l.create(r, "sync", 1, "flush.messages", "1"), l.producer(r), l.put(r, "sync", 0, 10))
 	if err = errors.Join(err, r.n.Ready()); err != nil {
 		t.Fatal(err)
 	}
-	disk.Fail(vfs.OpSync, ".kalda_journal", 1, vfs.Fault{Err: eio})
-	disk.Fail(vfs.OpSync, "sync-0/00000000000000000000.log", 1, vfs.Fault{Err: eio})
+	disk.Fail(vfstest.OpSync, ".kalda_journal", 1, vfstest.Fault{Err: eio})
+	disk.Fail(vfstest.OpSync, "sync-0/00000000000000000000.log", 1, vfstest.Fault{Err: eio})
 	if l.put(r, "sync", 0, 10) == nil {
 		t.Fatal("acknowledged despite the failed sync")
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
@@ -207,7 +208,7 @@ func (l *ledger) goOn(r *rig, topic string, n int32, tp string) error {
 // A node whose disk stops after any file operation of a history, because the process was killed or the power
 // cut, starts again with everything that it acknowledged and had to keep.
 func TestFaults_CrashAnywhere(t *testing.T) {
-	f := vfs.NewFaults(emptyDisk(t))
+	f := vfstest.NewFaults(emptyDisk(t))
 	r := mustBoot(t, f)
 	before := f.Ops()
 	if err := newLedger().play(r); err != nil {
@@ -240,7 +241,7 @@ func emptyDisk(t *testing.T) *vfs.Mem {
 func crashAt(t *testing.T, n int) {
 	t.Helper()
 	m := emptyDisk(t)
-	f := vfs.NewFaults(m)
+	f := vfstest.NewFaults(m)
 	r := mustBoot(t, f)
 	l := newLedger()
 	f.HaltAfter(n)
@@ -283,13 +284,13 @@ func (l *ledger) copy() *ledger {
 // on; and when there is space again, so does everything.
 func TestFaults_DiskFull(t *testing.T) {
 	for _, part := range []string{"/sync-", "/__cluster_metadata-0/", ""} {
-		f := vfs.NewFaults(emptyDisk(t))
+		f := vfstest.NewFaults(emptyDisk(t))
 		r := mustBoot(t, f)
 		l := newLedger()
 		if err := errors.Join(l.create(r, "sync", 1), l.producer(r), l.put(r, "sync", 0, 10)); err != nil {
 			t.Fatal(err)
 		}
-		f.Fail(vfs.OpWrite, part, 1, vfs.Fault{Err: enospc, Short: 20, Forever: true})
+		f.Fail(vfstest.OpWrite, part, 1, vfstest.Fault{Err: enospc, Short: 20, Forever: true})
 		for range 3 {
 			err := l.put(r, "sync", 0, 5000)
 			var code kerr.Code
@@ -319,7 +320,7 @@ func TestFaults_DiskFull(t *testing.T) {
 // others serve, and new ones are made there. When it is back, so are they.
 func TestFaults_UnusableDir(t *testing.T) {
 	m := emptyDisk(t)
-	f := vfs.NewFaults(m)
+	f := vfstest.NewFaults(m)
 	r := mustBoot(t, f)
 	l := newLedger()
 	if err := errors.Join(l.create(r, "sync", 3), l.producer(r)); err != nil {
@@ -333,11 +334,11 @@ func TestFaults_UnusableDir(t *testing.T) {
 	if err := r.end(); err != nil {
 		t.Fatal(err)
 	}
-	for part, op := range map[string]vfs.Op{
-		"/c/": vfs.OpOpen, "/c/.lock": vfs.OpOpen, "/c/meta.properties": vfs.OpOpen, "/c/s": vfs.OpWrite,
+	for part, op := range map[string]vfstest.Op{
+		"/c/": vfstest.OpOpen, "/c/.lock": vfstest.OpOpen, "/c/meta.properties": vfstest.OpOpen, "/c/s": vfstest.OpWrite,
 	} {
-		f := vfs.NewFaults(m.AfterKill())
-		f.Fail(op, part, 1, vfs.Fault{Err: eio, Forever: true})
+		f := vfstest.NewFaults(m.AfterKill())
+		f.Fail(op, part, 1, vfstest.Fault{Err: eio, Forever: true})
 		unusable(t, f, l.copy())
 	}
 	r = mustBoot(t, m.AfterKill())
@@ -349,7 +350,7 @@ func TestFaults_UnusableDir(t *testing.T) {
 	}
 }
 
-func unusable(t *testing.T, f *vfs.Faults, l *ledger) {
+func unusable(t *testing.T, f *vfstest.Faults, l *ledger) {
 	t.Helper()
 	r := mustBoot(t, f)
 	offline := 0
@@ -375,7 +376,7 @@ func unusable(t *testing.T, f *vfs.Faults, l *ledger) {
 
 // A directory that fails under way.
 func TestFaults_DirFails(t *testing.T) {
-	f := vfs.NewFaults(emptyDisk(t))
+	f := vfstest.NewFaults(emptyDisk(t))
 	r := mustBoot(t, f, "broker.heartbeat.interval.ms=20")
 	l := newLedger()
 	if err := errors.Join(l.create(r, "sync", 3), l.producer(r)); err != nil {
@@ -385,8 +386,8 @@ func TestFaults_DirFails(t *testing.T) {
 		topic := r.n.image.Load().Topic("sync")
 		return !slices.ContainsFunc(topic.Partitions, func(p *metaPartition) bool { return p.Dirs[0].Reserved() })
 	})
-	for _, op := range []vfs.Op{vfs.OpWrite, vfs.OpSync, vfs.OpOpen} {
-		f.Fail(op, "/c/", 1, vfs.Fault{Err: eio, Forever: true})
+	for _, op := range []vfstest.Op{vfstest.OpWrite, vfstest.OpSync, vfstest.OpOpen} {
+		f.Fail(op, "/c/", 1, vfstest.Fault{Err: eio, Forever: true})
 	}
 	failed := 0
 	for n := range int32(3) {

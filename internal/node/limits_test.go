@@ -6,14 +6,14 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 // No file can be opened for a while: producers get an error that they may try again after, no directory goes
 // offline for it, and everything goes on when there are descriptors again.
 func TestFaults_NoDescriptors(t *testing.T) {
-	f := vfs.NewFaults(emptyDisk(t))
+	f := vfstest.NewFaults(emptyDisk(t))
 	r := mustBoot(t, f)
 	l := newLedger()
 	if err := errors.Join(l.create(r, "sync", 3), l.producer(r), l.put(r, "sync", 0, 10)); err != nil {
@@ -22,7 +22,7 @@ func TestFaults_NoDescriptors(t *testing.T) {
 	for range 3 { // closes what isn't in use
 		r.n.broker.LogDirs().Checkpoint()
 	}
-	f.Fail(vfs.OpOpen, "", 1, vfs.Fault{Err: syscall.EMFILE, Forever: true})
+	f.Fail(vfstest.OpOpen, "", 1, vfstest.Fault{Err: syscall.EMFILE, Forever: true})
 	refused := 0
 	for n := range int32(3) {
 		err := l.put(r, "sync", n, 10)
@@ -61,7 +61,7 @@ func TestFaults_ManyPartitions(t *testing.T) {
 		topics, partitions = 2, 100
 	}
 	m := emptyDisk(t)
-	f := vfs.NewFaults(m)
+	f := vfstest.NewFaults(m)
 	r := mustBoot(t, f)
 	l := newLedger()
 	if err := l.producer(r); err != nil {

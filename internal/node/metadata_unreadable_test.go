@@ -5,7 +5,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 func TestUnreadableMetadataLogIsNotCalledDamaged(t *testing.T) {
@@ -14,8 +14,8 @@ func TestUnreadableMetadataLogIsNotCalledDamaged(t *testing.T) {
 		t.Fatal(err)
 	}
 	for cause, advice := range map[syscall.Errno]string{syscall.EACCES: "chown", syscall.EIO: "dmesg"} {
-		disk := vfs.NewFaults(m.AfterKill())
-		disk.Fail(vfs.OpOpen, "0.checkpoint", 1, vfs.Fault{Err: cause})
+		disk := vfstest.NewFaults(m.AfterKill())
+		disk.Fail(vfstest.OpOpen, "0.checkpoint", 1, vfstest.Fault{Err: cause})
 		r, err := boot(t, disk)
 		_ = r.end()
 		if err == nil || !strings.Contains(err.Error(), advice) || strings.Contains(err.Error(), "backup") {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/obs"
@@ -113,7 +114,7 @@ func (r *rig) end() error {
 }
 
 // kill lets the node go without its disk hearing of it.
-func (r *rig) kill(f *vfs.Faults) {
+func (r *rig) kill(f *vfstest.Faults) {
 	f.HaltAfter(0)
 	_ = r.end() // that it can't write is the point
 }

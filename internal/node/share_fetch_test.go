@@ -12,6 +12,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/testing/long"
@@ -427,7 +428,7 @@ func TestShareFetch_KilledAnywhere(t *testing.T) {
 	const records = 40
 	killed := func(halt int) (known played, ops int, disk *vfs.Mem) {
 		disk = emptyDisk(t)
-		f := vfs.NewFaults(disk)
+		f := vfstest.NewFaults(disk)
 		r := mustBoot(t, f, shareKeys...)
 		m := r.sharer("a", r.shared(records))
 		before := f.Ops()

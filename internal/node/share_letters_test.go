@@ -13,6 +13,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/testing/long"
 )
@@ -299,7 +300,7 @@ func TestLetters_KilledAnywhere(t *testing.T) {
 	const records = 12
 	killed := func(halt int) (gone []int64, ops int, disk *vfs.Mem) {
 		disk = emptyDisk(t)
-		f := vfs.NewFaults(disk)
+		f := vfstest.NewFaults(disk)
 		r := mustBoot(t, f, shareKeys...)
 		m := r.sharer("a", r.shared(records))
 		if err := r.create("dlq.s", 1, takesThem, "true"); err != nil {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
 )
@@ -110,7 +110,7 @@ func TestShareState_KeptOverKills(t *testing.T) {
 	disk := emptyDisk(t)
 	var topic [16]byte
 	for round := range int64(5) {
-		faults := vfs.NewFaults(disk)
+		faults := vfstest.NewFaults(disk)
 		r := mustBoot(t, faults, shareKeys...)
 		if round == 0 {
 			if err := r.create("s", 2); err != nil {

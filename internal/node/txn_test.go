@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
@@ -340,7 +340,7 @@ func TestTxn_TimesOut(t *testing.T) {
 func TestTxn_OpenOverRollsAndRestarts(t *testing.T) {
 	eachVersion(t, func(t *testing.T, v2 bool) {
 		m := emptyDisk(t)
-		f := vfs.NewFaults(m)
+		f := vfstest.NewFaults(m)
 		r := mustBoot(t, f)
 		x, y := &tx{r: r, id: "x", v2: v2}, &tx{r: r, id: "y", v2: v2}
 		must(t, r.create("a", 1, "segment.bytes", "1048576"), x.init(time.Minute), y.init(time.Minute))
@@ -471,7 +471,7 @@ func (r *rig) offset(group string, at int64) error {
 // A torn end of __transaction_state is cut; what was decided before is carried out.
 func TestTxn_TornStateLog(t *testing.T) {
 	m := emptyDisk(t)
-	f := vfs.NewFaults(m)
+	f := vfstest.NewFaults(m)
 	r := mustBoot(t, f, "transaction.state.log.num.partitions=1")
 	x := &tx{r: r, id: "x", v2: true}
 	must(t, r.create("a", 1), x.init(time.Minute), x.send("a", 0, "1"), x.end(true), x.send("a", 0, "2"))
@@ -501,7 +501,7 @@ func TestTxn_TornStateLog(t *testing.T) {
 // A node that is killed at any file operation of transactions over two partitions and a group's offsets comes
 // back with each of them whole or not at all, and those whose end it acknowledged as it said.
 func TestTxn_KilledAnywhere(t *testing.T) {
-	f := vfs.NewFaults(emptyDisk(t))
+	f := vfstest.NewFaults(emptyDisk(t))
 	r := mustBoot(t, f)
 	before := f.Ops()
 	if _, err := transact(r); err != nil {
@@ -519,7 +519,7 @@ func TestTxn_KilledAnywhere(t *testing.T) {
 func killTxnAt(t *testing.T, n int) {
 	t.Helper()
 	m := emptyDisk(t)
-	f := vfs.NewFaults(m)
+	f := vfstest.NewFaults(m)
 	r := mustBoot(t, f)
 	f.HaltAfter(n)
 	done, _ := transact(r)

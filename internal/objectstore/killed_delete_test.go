@@ -5,12 +5,13 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 func TestFolder_DeleteRepeatedAfterKillIsDurable(t *testing.T) {
 	for n, finished := 0, false; !finished; n++ {
 		disk := vfs.NewMem()
-		faults := vfs.NewFaults(disk)
+		faults := vfstest.NewFaults(disk)
 		store, err := OpenFolder(faults, "/store")
 		must(t, err)
 		must(t, put(t, &Client{store, time.Minute}, "a/0/x", "content"))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/kraft"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
@@ -53,13 +54,13 @@ func TestASnapshotOfALaterEpochReplacesTheLog(t *testing.T) {
 
 func TestAStalledDiskIsReportedAndDoesNotBlockClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := vfs.NewFaults(vfs.NewMem())
+		disk := vfstest.NewFaults(vfs.NewMem())
 		q, err := Open(Config{NodeID: 1, Controller: true, Voters: []Voter{{ID: 1}}, Dir: "/d", FS: disk}, newListMachine())
 		if err != nil || q.Start() != nil {
 			t.Fatal("the quorum did not start", err)
 		}
 		resume := make(chan struct{})
-		disk.Watch(func(int, vfs.Op, string) { <-resume })
+		disk.Watch(func(int, vfstest.Op, string) { <-resume })
 		_ = q.Submit(func(w Writer) { _, _ = w.Append([][]byte{{1}}) })
 		synctest.Wait()
 		if err := q.Close(t.Context()); err == nil || q.Stalled() < closeTimeout {

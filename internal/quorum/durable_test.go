@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 // A sole voter makes its election and its LeaderChange record durable with one Store.Sync. Syncs are costly
@@ -16,10 +17,10 @@ func TestStartSyncsOnce(t *testing.T) {
 	n.start()
 	write(t, n.q, "a", "b")
 	n.kill()
-	faults := vfs.NewFaults(mem)
+	faults := vfstest.NewFaults(mem)
 	var ops []string
-	faults.Watch(func(_ int, op vfs.Op, name string) {
-		if op == vfs.OpSync || op == vfs.OpSyncDir {
+	faults.Watch(func(_ int, op vfstest.Op, name string) {
+		if op == vfstest.OpSync || op == vfstest.OpSyncDir {
 			ops = append(ops, string(op)+" "+path.Base(name))
 		}
 	})

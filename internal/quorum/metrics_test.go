@@ -6,19 +6,20 @@ import (
 
 	"github.com/kalda/kalda/internal/core/kraft"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 func TestMetrics_CommitTimeIncludesTheSync(t *testing.T) {
 	const syncTime = 20 * time.Millisecond
 	var m Metrics
-	faults := vfs.NewFaults(vfs.NewMem())
+	faults := vfstest.NewFaults(vfs.NewMem())
 	n := newSingleVoter(t, faults)
 	n.cfg.Metrics = &m
 	n.start()
 	defer n.stop()
 	commits, micros := m.Commits.Load(), m.CommitMicros.Load()
-	faults.Watch(func(_ int, op vfs.Op, _ string) {
-		if op == vfs.OpSync {
+	faults.Watch(func(_ int, op vfstest.Op, _ string) {
+		if op == vfstest.OpSync {
 			time.Sleep(syncTime)
 		}
 	})

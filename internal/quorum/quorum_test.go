@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/transport/porttest"
 )
 
@@ -278,14 +279,14 @@ func TestSingleVoter(t *testing.T) {
 // A group of metadata changes costs one write and one sync, and nothing else adds to their latency.
 func TestCommitIsOneSync(t *testing.T) {
 	mem := vfs.NewMem()
-	faults := vfs.NewFaults(mem)
+	faults := vfstest.NewFaults(mem)
 	n := newSingleVoter(t, faults)
 	n.start()
 	defer n.stop()
 	write(t, n.q, "warm", "up")
 	var mu sync.Mutex
 	var ops []string
-	faults.Watch(func(_ int, op vfs.Op, name string) {
+	faults.Watch(func(_ int, op vfstest.Op, name string) {
 		mu.Lock()
 		defer mu.Unlock()
 		ops = append(ops, string(op)+" "+path.Base(name))
@@ -307,7 +308,7 @@ func TestPowerFailures(t *testing.T) {
 		mem := vfs.NewMem()
 		var want []string
 		for run := range 4 {
-			faults := vfs.NewFaults(mem)
+			faults := vfstest.NewFaults(mem)
 			n := newSingleVoter(t, faults)
 			n.cfg.SnapshotBytes = 600
 			n.start()

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/testing/clustertest"
 )
@@ -102,14 +102,14 @@ func TestMetricsOfFailedRequests(t *testing.T) {
 	c.CreateTopic("idle", 1, 1)
 	c.Produce("t", 0, "a")
 	const segment = "t-0/00000000000000000000.log"
-	n.Faults().Fail(vfs.OpWrite, segment, 1, vfs.Fault{Err: syscall.ENOSPC})
+	n.Faults().Fail(vfstest.OpWrite, segment, 1, vfstest.Fault{Err: syscall.ENOSPC})
 	c.Produce("t", 0, "b") // The client retries.
 	expectValues(t, c, n, map[string]float64{
 		prefix + "failedproducerequests_total":               1,
 		prefix + `failedproducerequestspersec{topic="t"}`:    1,
 		prefix + `failedproducerequestspersec{topic="idle"}`: 0,
 	})
-	n.Faults().Fail(vfs.OpRead, segment, 1, vfs.Fault{Err: syscall.EMFILE})
+	n.Faults().Fail(vfstest.OpRead, segment, 1, vfstest.Fault{Err: syscall.EMFILE})
 	fetchFrom(t, c, 0)
 	expectValues(t, c, n, map[string]float64{
 		prefix + "failedfetchrequests_total":               1,

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/testing/clustertest"
 	"github.com/kalda/kalda/internal/testing/long"
 )
@@ -177,7 +177,7 @@ func TestDeletedUser_OnANodeWithAStalledDirectory(t *testing.T) {
 	c.CreateTopicOn("old", []int32{3})
 	c.Produce("old", 0, "x")
 	faults := c.Node(3).Faults()
-	faults.Fail(vfs.OpRename, "/old-0", 1, vfs.Fault{Until: t.Context().Done(), Forever: true})
+	faults.Fail(vfstest.OpRename, "/old-0", 1, vfstest.Fault{Until: t.Context().Done(), Forever: true})
 	healthy := c.Client().Broker(2) // Broker 3 would not answer a change before it has applied it.
 	_, err := healthy.RetriableRequest(t.Context(), &kmsg.DeleteTopicsRequest{
 		TimeoutMillis: 60_000, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: new("old")}},

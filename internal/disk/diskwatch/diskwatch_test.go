@@ -7,14 +7,15 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 func TestErrorsAreClassified(t *testing.T) {
-	ops := []vfs.Op{vfs.OpMkdir, vfs.OpOpen, vfs.OpWrite, vfs.OpSync, vfs.OpRename, vfs.OpSyncDir, vfs.OpRead}
+	ops := []vfstest.Op{vfstest.OpMkdir, vfstest.OpOpen, vfstest.OpWrite, vfstest.OpSync, vfstest.OpRename, vfstest.OpSyncDir, vfstest.OpRead}
 	for _, op := range ops {
 		for _, errno := range []syscall.Errno{syscall.EIO, syscall.ENOSPC, syscall.EMFILE} {
-			faults := vfs.NewFaults(vfs.NewMem())
-			faults.Fail(op, "", 1, vfs.Fault{Err: errno})
+			faults := vfstest.NewFaults(vfs.NewMem())
+			faults.Fail(op, "", 1, vfstest.Fault{Err: errno})
 			unreadable := false
 			w := New(faults, func(e *FileError) { unreadable = unreadable || e.Size > 0 && e.Path == "/f" })
 			err := errors.Join(w.MkdirAll("/d", 0o755), vfs.WriteFile(w, "/f", []byte("x")))
@@ -22,7 +23,7 @@ func TestErrorsAreClassified(t *testing.T) {
 				t.Errorf("%s: %v was swallowed", op, errno)
 			}
 			first, second := w.Poll(time.Hour), w.Poll(time.Hour)
-			isRead, isEIO := op == vfs.OpRead, errno == syscall.EIO
+			isRead, isEIO := op == vfstest.OpRead, errno == syscall.EIO
 			if first.NoSpace != (errno == syscall.ENOSPC && !isRead) || second.NoSpace || second.Stalled ||
 				(second.Fault != nil) != (isEIO && !isRead) || unreadable != (isEIO && isRead) {
 				t.Errorf("%s, %v: %+v, then %+v", op, errno, first, second)

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 func must(t testing.TB, errs ...error) {
@@ -59,7 +60,7 @@ func readTargets(t *testing.T, fsys vfs.FS) (targets []uint64, damage []Damage) 
 func TestPowerLossKeepsCommittedRecords(t *testing.T) {
 	for operations := 0; ; operations++ {
 		m := vfs.NewMem()
-		f := vfs.NewFaults(m)
+		f := vfstest.NewFaults(m)
 		f.HaltAfter(operations)
 		w := NewWriter(f, "/", 32<<10)
 		byGeneration := map[uint64][]uint64{}
@@ -128,8 +129,8 @@ func TestDataThatImitatesARecordIsNotRead(t *testing.T) {
 func TestFullDiskFailsOnlyItsOwnRecord(t *testing.T) {
 	for nth := 1; nth <= 3; nth++ {
 		m := vfs.NewMem()
-		f := vfs.NewFaults(m)
-		f.Fail(vfs.OpWrite, "", nth, vfs.Fault{Err: syscall.ENOSPC, Short: 100})
+		f := vfstest.NewFaults(m)
+		f.Fail(vfstest.OpWrite, "", nth, vfstest.Fault{Err: syscall.ENOSPC, Short: 100})
 		w := NewWriter(f, "/", 1<<20)
 		var want []uint64
 		for target := range uint64(4) {

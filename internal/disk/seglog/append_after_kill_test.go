@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
@@ -26,7 +27,7 @@ func TestFlushAfterKillSurvivesPowerLoss(t *testing.T) {
 	} {
 		for n, finished := 0, false; !finished; n++ {
 			disk := vfs.NewMem()
-			faults := vfs.NewFaults(disk)
+			faults := vfstest.NewFaults(disk)
 			l := openLog(t, openDir(t, faults))
 			appendBatches(t, l, c.batches)
 			noErrors(t, l.Flush(), l.dir.saveCheckpoints())

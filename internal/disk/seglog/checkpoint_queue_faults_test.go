@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
@@ -145,8 +146,8 @@ func runQueueSchedule(t *testing.T, seed uint64, succeeded map[string]int) {
 	}
 	for step := 0; step < 60 && f.log.active() != nil && f.log.syncErr == nil; step++ {
 		if j.faults.Clear(); seed%4 > 0 && r.IntN(3) == 0 {
-			op := []vfs.Op{vfs.OpOpen, vfs.OpWrite, vfs.OpRename, vfs.OpRemove}[r.IntN(4)]
-			j.faults.Fail(op, "", 1+r.IntN(4), vfs.Fault{Err: syscall.ENOSPC, Forever: r.IntN(2) == 0})
+			op := []vfstest.Op{vfstest.OpOpen, vfstest.OpWrite, vfstest.OpRename, vfstest.OpRemove}[r.IntN(4)]
+			j.faults.Fail(op, "", 1+r.IntN(4), vfstest.Fault{Err: syscall.ENOSPC, Forever: r.IntN(2) == 0})
 		}
 		name := names[r.IntN(len(names))]
 		if ops[name](f.log) == nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kalda/kalda/internal/disk/filecache"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
@@ -259,7 +260,7 @@ func TestCleanerKilledAtEveryStep(t *testing.T) {
 	for seed := range uint64(3) {
 		for nth := 0; ; nth++ {
 			mem := vfs.NewMem()
-			fsys := vfs.NewFaults(mem)
+			fsys := vfstest.NewFaults(mem)
 			d := openDir(t, fsys)
 			l := openLog(t, d)
 			if err := appendKeyed(t, l, 90, 7); err != nil {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/logdir"
 	"github.com/kalda/kalda/internal/testing/long"
@@ -166,11 +167,11 @@ func TestCrashAfterEveryOperation(t *testing.T) {
 	long.Test(t)
 	for n := 0; ; n++ {
 		m := vfs.NewMem()
-		f := vfs.NewFaults(m)
+		f := vfstest.NewFaults(m)
 		f.HaltAfter(n)
 		h := &crashHistory{t: t, versions: make([][][]byte, 1)}
 		err := h.run(f)
-		if err != nil && !errors.Is(err, vfs.ErrHalted) {
+		if err != nil && !errors.Is(err, vfstest.ErrHalted) {
 			t.Fatalf("operation %d: %v", n, err)
 		}
 		for seed := range uint64(6) {
@@ -190,7 +191,7 @@ func TestKillAfterEveryOperation(t *testing.T) {
 	t.Parallel()
 	for n := 0; ; n++ {
 		m := vfs.NewMem()
-		f := vfs.NewFaults(m)
+		f := vfstest.NewFaults(m)
 		f.HaltAfter(n)
 		h := &crashHistory{t: t, versions: make([][][]byte, 1)}
 		err := h.run(f)
@@ -213,13 +214,13 @@ func TestDiskFull(t *testing.T) {
 	for _, short := range []int{0, 1, 70} {
 		for nth := 1; nth < 40; nth++ {
 			m := vfs.NewMem()
-			f := vfs.NewFaults(m)
+			f := vfstest.NewFaults(m)
 			d, err := OpenDir(f, "/data", quietOptions)
 			if err != nil {
 				t.Fatal(err)
 			}
 			l := openLog(t, d)
-			f.Fail(vfs.OpWrite, "/t-0/", nth, vfs.Fault{Err: syscall.ENOSPC, Short: short})
+			f.Fail(vfstest.OpWrite, "/t-0/", nth, vfstest.Fault{Err: syscall.ENOSPC, Short: short})
 			failed := 0
 			for range 60 {
 				o := l.EndOffset()
@@ -251,14 +252,14 @@ func TestDiskFull(t *testing.T) {
 func TestFailedSync(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
-	f := vfs.NewFaults(m)
+	f := vfstest.NewFaults(m)
 	d, err := OpenDir(f, "/data", quietOptions)
 	if err != nil {
 		t.Fatal(err)
 	}
 	l := openLog(t, d)
 	appendBatches(t, l, 10)
-	f.Fail(vfs.OpSync, logdir.SuffixLog, 1, vfs.Fault{Err: syscall.EIO})
+	f.Fail(vfstest.OpSync, logdir.SuffixLog, 1, vfstest.Fault{Err: syscall.EIO})
 	if err := d.Checkpoint(1); !errors.Is(err, ErrSync) || !errors.Is(err, syscall.EIO) || l.RecoveryPoint() != 0 {
 		t.Fatal(err)
 	}

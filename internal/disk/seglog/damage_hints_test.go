@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
@@ -49,8 +50,8 @@ func TestDamageHints_SurviveRestarts(t *testing.T) {
 	noErrors(t, l.dir.Close(1))
 	for _, disk := range disks {
 		var interrupted []*vfs.Mem // The next startup loses power too, at each of its operations.
-		faults := vfs.NewFaults(disk)
-		faults.Watch(func(int, vfs.Op, string) { interrupted = append(interrupted, disk.AfterPowerLoss(0)) })
+		faults := vfstest.NewFaults(disk)
+		faults.Watch(func(int, vfstest.Op, string) { interrupted = append(interrupted, disk.AfterPowerLoss(0)) })
 		wantHoles(t, openLog(t, openDir(t, faults)), firstHole, secondHole)
 		for _, disk := range interrupted {
 			wantHoles(t, openLog(t, openDir(t, disk)), firstHole, secondHole)
@@ -99,8 +100,8 @@ func TestDamageHints_EndWithTheirHoles(t *testing.T) {
 		noErrors(t, l.TruncateTo(30))
 		wantHoles(t, openLog(t, openDir(t, m.AfterKill())), firstHole)
 		noErrors(t, removeHole(l), l.dir.Checkpoint(2))
-		faults := vfs.NewFaults(m.AfterKill())
-		faults.Watch(func(_ int, op vfs.Op, file string) {
+		faults := vfstest.NewFaults(m.AfterKill())
+		faults.Watch(func(_ int, op vfstest.Op, file string) {
 			if strings.Contains(file, logdir.FileDamageHints) {
 				t.Errorf("%s: opening an intact log did %s %s", name, op, file)
 			}
@@ -112,16 +113,16 @@ func TestDamageHints_EndWithTheirHoles(t *testing.T) {
 func TestDamageHints_OutlastDiskErrors(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
-	faults := vfs.NewFaults(m)
+	faults := vfstest.NewFaults(m)
 	l := logWithTwoHoles(t, faults)
-	faults.Fail(vfs.OpWrite, logdir.FileDamageHints, 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
+	faults.Fail(vfstest.OpWrite, logdir.FileDamageHints, 1, vfstest.Fault{Err: syscall.ENOSPC, Forever: true})
 	scrubAll(t, l)
 	wantHoles(t, l, firstHole, secondHole)
 	noErrors(t, l.dir.Checkpoint(2))
 	faults.Clear()
 	noErrors(t, l.dir.Checkpoint(3), l.dir.Close(1))
 
-	faults.Fail(vfs.OpRead, logdir.SegmentName(0)+logdir.SuffixLog, 1, vfs.Fault{Err: syscall.EIO, Forever: true})
+	faults.Fail(vfstest.OpRead, logdir.SegmentName(0)+logdir.SuffixLog, 1, vfstest.Fault{Err: syscall.EIO, Forever: true})
 	wantHoles(t, openLog(t, openDir(t, faults)), secondHole)
 	wantHoles(t, openLog(t, openDir(t, m.AfterKill())), firstHole, secondHole)
 }

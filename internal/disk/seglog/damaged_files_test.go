@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -36,8 +37,8 @@ func TestTruncateAtDamage(t *testing.T) {
 		for n := 1; ; n++ {
 			m, spec, good := damagedStandaloneLog(t, segment)
 			before := readFiles(t, m, logdir.SuffixLog)
-			f := vfs.NewFaults(m)
-			f.Fail(vfs.OpAny, "", n, vfs.Fault{Err: syscall.EIO, Short: 10, Forever: true})
+			f := vfstest.NewFaults(m)
+			f.Fail(vfstest.OpAny, "", n, vfstest.Fault{Err: syscall.EIO, Short: 10, Forever: true})
 			_, _, err := TruncateAtDamage(f, "/data", tp)
 			if err != nil && !errors.Is(err, syscall.EIO) {
 				t.Fatalf("operation %d: %v", n, err)

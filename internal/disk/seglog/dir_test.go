@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
@@ -76,7 +77,7 @@ func TestOpenDirClassifiesFolders(t *testing.T) {
 func TestLateReaderDoesNotDisturbTheRemovalOfADeletedLog(t *testing.T) {
 	t.Parallel()
 	disk := vfs.NewMem()
-	faults := vfs.NewFaults(disk)
+	faults := vfstest.NewFaults(disk)
 	d := openDir(t, faults)
 	l := openLog(t, d)
 	for l.EndOffset() < 100 {
@@ -91,7 +92,7 @@ func TestLateReaderDoesNotDisturbTheRemovalOfADeletedLog(t *testing.T) {
 	if missing, _ := isMissing(disk, index); !missing {
 		t.Error("the reader has created the index again")
 	}
-	faults.Fail(vfs.OpRemove, "", 1, vfs.Fault{Err: syscall.ENOTEMPTY})
+	faults.Fail(vfstest.OpRemove, "", 1, vfstest.Fault{Err: syscall.ENOTEMPTY})
 	noErrors(t, d.PurgeDeleted(math.MaxInt64, nil))
 	if missing, _ := isMissing(disk, l.Path()); !missing {
 		t.Error("the folder is still there")

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/logdir"
 	"github.com/kalda/kalda/internal/format/logindex"
@@ -29,16 +30,16 @@ func TestFailedRescanOfSealedSegmentKeepsTimestamp(t *testing.T) {
 	mustAppend(t, l, oneBatch(t, l.EndOffset(), 3, newest+5, 0))
 	noErrors(t, d.Close(1))
 	for n := 1; n < 6; n++ {
-		faults := vfs.NewFaults(disk.AfterKill())
+		faults := vfstest.NewFaults(disk.AfterKill())
 		l, err := openDir(t, faults).Open(spec)
 		noErrors(t, err, l.ensureLoaded())
-		faults.Fail(vfs.OpRead, segmentFile(0), n, vfs.Fault{Err: syscall.EIO})
+		faults.Fail(vfstest.OpRead, segmentFile(0), n, vfstest.Fault{Err: syscall.EIO})
 		_ = l.segments()[0].reindex()
 		faults.Clear()
 		if got, _, err := l.OffsetForTime(newest, new(batch.Decompressor)); err == nil && got.Offset != want {
 			t.Errorf("read %d failed: the lookup gives offset %d, want %d", n, got.Offset, want)
 		}
-		faults.Fail(vfs.OpRead, segmentFile(0), 1, vfs.Fault{Err: syscall.EIO})
+		faults.Fail(vfstest.OpRead, segmentFile(0), 1, vfstest.Fault{Err: syscall.EIO})
 		if _, err = l.ApplyRetention(newest+10, l.EndOffset()); l.LocalStart() > want {
 			t.Errorf("read %d failed, then one in retention: start %d, error %v", n, l.LocalStart(), err)
 		}
@@ -54,11 +55,11 @@ func TestFailedRescanIgnoresDamagedTimeIndex(t *testing.T) {
 	noErrors(t, d.Close(1))
 	editFile(t, disk, strings.TrimSuffix(segmentFile(0), logdir.SuffixLog)+logdir.SuffixTimeIndex,
 		func(b []byte) []byte { b[len(b)-logindex.TimeEntrySize] = 1; return b })
-	faults := vfs.NewFaults(disk)
+	faults := vfstest.NewFaults(disk)
 	l := openLog(t, openDir(t, faults))
 	_, _, err := l.OffsetForTime(1000, new(batch.Decompressor))
 	noErrors(t, err)
-	faults.Fail(vfs.OpRead, segmentFile(0), 1, vfs.Fault{Err: syscall.EIO})
+	faults.Fail(vfstest.OpRead, segmentFile(0), 1, vfstest.Fault{Err: syscall.EIO})
 	if l.segments()[0].reindex() == nil {
 		t.Fatal("the rescan did not fail")
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -16,13 +17,13 @@ func TestAFailedSyncFailsTheLog(t *testing.T) {
 		"truncate": func(l *Log) error { return l.TruncateTo(l.EndOffset() - 1) },
 	} {
 		for _, cause := range []error{syscall.EIO, syscall.ENOSPC} {
-			faults := vfs.NewFaults(vfs.NewMem())
+			faults := vfstest.NewFaults(vfs.NewMem())
 			cfg := testConfig()
 			cfg.Compact = true
 			l, err := openDir(t, faults).Open(Spec{Topic: "t", ID: testID, Config: cfg})
 			noErrors(t, err)
 			appendBatches(t, l, 3)
-			faults.Fail(vfs.OpSync, logdir.SuffixLog, 1, vfs.Fault{Err: cause})
+			faults.Fail(vfstest.OpSync, logdir.SuffixLog, 1, vfstest.Fault{Err: cause})
 			if err := change(l); !errors.Is(err, ErrSync) {
 				t.Errorf("%s with %v: %v", name, cause, err)
 			}
@@ -37,7 +38,7 @@ func TestAFailedSyncFailsTheLog(t *testing.T) {
 func TestAFailedSyncOfACorrectedHeaderFailsTheLog(t *testing.T) {
 	t.Parallel()
 	for name, pos := range map[string]int64{"base offset": 5, "magic byte": 16} {
-		faults := vfs.NewFaults(vfs.NewMem())
+		faults := vfstest.NewFaults(vfs.NewMem())
 		l, err := openDir(t, faults).Open(Spec{Topic: "t", ID: testID, Config: testConfig()})
 		noErrors(t, err)
 		appendBatches(t, l, 3)
@@ -46,7 +47,7 @@ func TestAFailedSyncOfACorrectedHeaderFailsTheLog(t *testing.T) {
 		_, err = h.WriteAt([]byte{0x12}, pos)
 		noErrors(t, err)
 		h.Release()
-		faults.Fail(vfs.OpSync, logdir.SuffixLog, 1, vfs.Fault{Err: syscall.EIO})
+		faults.Fail(vfstest.OpSync, logdir.SuffixLog, 1, vfstest.Fault{Err: syscall.EIO})
 		for at := l.LocalStart(); at < l.EndOffset() && err == nil; {
 			at, _, err = l.Scrub(at, 1<<20)
 		}

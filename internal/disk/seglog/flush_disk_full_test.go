@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -15,10 +16,10 @@ func TestFlushWithoutSpaceSyncsTheBatches(t *testing.T) {
 	for _, file := range []string{logdir.FileEpochs, logdir.SuffixTxnIndex} {
 		for seed := range uint64(8) {
 			m := vfs.NewMem()
-			faults := vfs.NewFaults(m)
+			faults := vfstest.NewFaults(m)
 			l := openLog(t, openDir(t, faults))
 			appendBatches(t, l, 4)
-			faults.Fail(vfs.OpOpen, file, 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
+			faults.Fail(vfstest.OpOpen, file, 1, vfstest.Fault{Err: syscall.ENOSPC, Forever: true})
 			_ = l.AppendAborted(AbortedTxn{ProducerID: 1, Last: 11, LastStable: 12}) // The flush repeats it.
 			if err := l.Flush(); !vfs.LacksSpace(err) {
 				t.Fatalf("without space for %s, the flush returned %v", file, err)
@@ -32,14 +33,14 @@ func TestFlushWithoutSpaceSyncsTheBatches(t *testing.T) {
 
 func TestARequiredFlushWithoutDescriptorsCanBeRepeated(t *testing.T) {
 	for _, test := range []struct {
-		op    vfs.Op
+		op    vfstest.Op
 		file  string
 		fails bool
-	}{{vfs.OpOpen, logdir.FileEpochs, false}, {vfs.OpSyncDir, "", true}} {
-		faults := vfs.NewFaults(vfs.NewMem())
+	}{{vfstest.OpOpen, logdir.FileEpochs, false}, {vfstest.OpSyncDir, "", true}} {
+		faults := vfstest.NewFaults(vfs.NewMem())
 		l := openLog(t, openDir(t, faults))
 		appendBatches(t, l, 1)
-		faults.Fail(test.op, test.file, 1, vfs.Fault{Err: syscall.EMFILE, Forever: true})
+		faults.Fail(test.op, test.file, 1, vfstest.Fault{Err: syscall.EMFILE, Forever: true})
 		if err := l.Flush(); err == nil || errors.Is(err, ErrSync) {
 			t.Errorf("a flush in the background returned %v", err)
 		}
@@ -58,7 +59,7 @@ func TestARequiredFlushWithoutDescriptorsCanBeRepeated(t *testing.T) {
 // append. The batch is in the log then, and its retry would be acknowledged as a duplicate.
 func TestARequiredFlushAfterAnUnfinishedCompactionFailsTheLog(t *testing.T) {
 	m := vfs.NewMem()
-	faults := vfs.NewFaults(m)
+	faults := vfstest.NewFaults(m)
 	l := openLog(t, openDir(t, faults))
 	cfg := testConfig()
 	cfg.FlushMessages = 1
@@ -73,9 +74,9 @@ func TestARequiredFlushAfterAnUnfinishedCompactionFailsTheLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	next, resume, secured := l.EndOffset(), make(chan struct{}), make(chan struct{})
-	faults.Fail(vfs.OpOpen, logdir.SegmentName(next)+logdir.SuffixLog, 1, vfs.Fault{Until: resume})
-	faults.Fail(vfs.OpRename, logdir.SuffixCleaned, 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
-	faults.Fail(vfs.OpOpen, "recovery-point", 1, vfs.Fault{Until: secured})
+	faults.Fail(vfstest.OpOpen, logdir.SegmentName(next)+logdir.SuffixLog, 1, vfstest.Fault{Until: resume})
+	faults.Fail(vfstest.OpRename, logdir.SuffixCleaned, 1, vfstest.Fault{Err: syscall.ENOSPC, Forever: true})
+	faults.Fail(vfstest.OpOpen, "recovery-point", 1, vfstest.Fault{Until: secured})
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = w.Finish() })
 	for len(faults.Hits()) == 0 { // Wait until the compaction saves the recovery point.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kalda/kalda/internal/disk/journal"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/logdir"
 	"github.com/kalda/kalda/internal/testing/long"
@@ -23,13 +24,13 @@ type journaledDir struct {
 	*Dir
 	t      *testing.T
 	disk   *vfs.Mem
-	faults *vfs.Faults
+	faults *vfstest.Faults
 	logs   []*Log
 }
 
 func openJournaled(t *testing.T, disk *vfs.Mem, journalBytes int64, logs int) *journaledDir {
 	t.Helper()
-	j := &journaledDir{t: t, disk: disk, faults: vfs.NewFaults(disk)}
+	j := &journaledDir{t: t, disk: disk, faults: vfstest.NewFaults(disk)}
 	options := quietOptions
 	options.JournalBytes = journalBytes
 	var err error
@@ -72,8 +73,8 @@ func TestOneSyncCoversAllLogs(t *testing.T) {
 		j := openJournaled(t, vfs.NewMem(), 1<<20, 200)
 		noErrors(t, j.appendToAll(), j.appendToAll())
 		var syncs []string
-		j.faults.Watch(func(_ int, op vfs.Op, name string) {
-			if op == vfs.OpSync || op == vfs.OpSyncDir {
+		j.faults.Watch(func(_ int, op vfstest.Op, name string) {
+			if op == vfstest.OpSync || op == vfstest.OpSyncDir {
 				syncs = append(syncs, name)
 			}
 		})
@@ -151,18 +152,18 @@ func TestJournalIsNotReplayedIntoACompactedSegment(t *testing.T) {
 func TestSegmentsAreSyncedIfTheJournalFails(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		op        vfs.Op
+		op        vfstest.Op
 		err       error
 		usedAgain bool
 	}{
-		{vfs.OpOpen, syscall.EMFILE, true},
-		{vfs.OpWrite, syscall.ENOSPC, true},
-		{vfs.OpWrite, syscall.EIO, false},
-		{vfs.OpSync, syscall.EIO, false},
+		{vfstest.OpOpen, syscall.EMFILE, true},
+		{vfstest.OpWrite, syscall.ENOSPC, true},
+		{vfstest.OpWrite, syscall.EIO, false},
+		{vfstest.OpSync, syscall.EIO, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			j := openJournaled(t, vfs.NewMem(), 1<<20, 3)
-			j.faults.Fail(c.op, ".kalda_journal", 1, vfs.Fault{Err: c.err})
+			j.faults.Fail(c.op, ".kalda_journal", 1, vfstest.Fault{Err: c.err})
 			noErrors(t, j.appendToAll(), j.appendToAll())
 			j.wantAfterPowerLoss(2)
 			noErrors(t, j.appendToAll())
@@ -178,7 +179,7 @@ func TestFailedSyncOfASegmentIsNotRetried(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		j := openJournaled(t, vfs.NewMem(), 1<<20, 1)
-		j.faults.Fail(vfs.OpSync, logdir.SuffixLog, 1, vfs.Fault{Err: syscall.EIO})
+		j.faults.Fail(vfstest.OpSync, logdir.SuffixLog, 1, vfstest.Fault{Err: syscall.EIO})
 		for _, err := range []error{j.appendToAll(), j.logs[0].AwaitSync()} {
 			if !errors.Is(err, ErrSync) || !errors.Is(err, syscall.EIO) || j.logs[0].SyncedEnd() != 0 {
 				t.Fatalf("got %v, and the synced end %d", err, j.logs[0].SyncedEnd())
@@ -194,7 +195,7 @@ func TestBytesThatAFailedSyncHasDroppedAreNotJournaled(t *testing.T) {
 		j := openJournaled(t, vfs.NewMem(), 1<<20, 1)
 		l, second := j.logs[0], oneBatch(t, 1, 1, 1000, 0)
 		noErrors(t, j.appendToAll(), l.AppendWithoutFlush(1_000_000, second))
-		j.faults.Fail(vfs.OpSync, logdir.SuffixLog, 1, vfs.Fault{Err: syscall.EIO})
+		j.faults.Fail(vfstest.OpSync, logdir.SuffixLog, 1, vfstest.Fault{Err: syscall.EIO})
 		flushErr := l.Flush()
 		editFile(t, j.disk, segmentFile(0), func(b []byte) []byte { clear(b[len(b)-len(second):]); return b })
 		if err := l.AwaitSync(); flushErr == nil || !errors.Is(err, ErrSync) || l.SyncedEnd() != 1 {
@@ -208,9 +209,9 @@ func TestSyncsContinueWithoutDescriptorsForAMarker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := openJournaled(t, vfs.NewMem(), 1<<20, 1)
 		noErrors(t, j.logs[0].CreateOnDisk(), j.logs[0].Flush())
-		j.faults.Fail(vfs.OpOpen, ".journal-", 1, vfs.Fault{Err: syscall.EMFILE, Forever: true})
+		j.faults.Fail(vfstest.OpOpen, ".journal-", 1, vfstest.Fault{Err: syscall.EMFILE, Forever: true})
 		noErrors(t, j.appendToAll())
-		j.faults.Fail(vfs.OpSyncDir, "", 1, vfs.Fault{Err: syscall.EMFILE, Forever: true})
+		j.faults.Fail(vfstest.OpSyncDir, "", 1, vfstest.Fault{Err: syscall.EMFILE, Forever: true})
 		noErrors(t, j.appendToAll(), j.appendToAll(), j.appendToAll())
 		j.wantAfterPowerLoss(4)
 	})
@@ -222,7 +223,7 @@ func TestJournalKeepsTheEntriesOfASegmentThatCannotBeFlushed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := openJournaled(t, vfs.NewMem(), 4*vfs.BlockSize, 2)
 		noErrors(t, j.appendToAll(), j.appendToAll())
-		j.faults.Fail(vfs.OpSync, segmentFile(0), 1, vfs.Fault{Err: syscall.EIO})
+		j.faults.Fail(vfstest.OpSync, segmentFile(0), 1, vfstest.Fault{Err: syscall.EIO})
 		j.logs = j.logs[1:]
 		for range 10 {
 			noErrors(t, j.appendToAll())
@@ -426,7 +427,7 @@ func crashRepeatedly(t *testing.T, seed uint64) {
 			if m.random.IntN(4) > 0 {
 				disk = disk.AfterPowerLoss(uint64(m.random.IntN(2) * m.random.Int()))
 			}
-			interrupted := vfs.NewFaults(disk)
+			interrupted := vfstest.NewFaults(disk)
 			interrupted.HaltAfter(m.random.IntN(20))
 			if d, err := OpenDir(interrupted, "/data", quietOptions); err == nil {
 				noErrors(t, d.Abandon())
@@ -457,8 +458,8 @@ func TestBadSectorUnderTheJournalCostsNoDirectory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := openJournaled(t, vfs.NewMem(), 1<<20, 2)
 		noErrors(t, j.appendToAll(), j.appendToAll(), j.appendToAll(), j.Abandon())
-		faults := vfs.NewFaults(j.disk)
-		faults.Fail(vfs.OpRead, segmentFile(0), 1, vfs.Fault{Err: syscall.EIO, Forever: true})
+		faults := vfstest.NewFaults(j.disk)
+		faults.Fail(vfstest.OpRead, segmentFile(0), 1, vfstest.Fault{Err: syscall.EIO, Forever: true})
 		d, err := OpenDir(faults, "/data", quietOptions)
 		noErrors(t, err)
 		noErrors(t, d.Abandon())

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/logdir"
 	"github.com/kalda/kalda/internal/testing/long"
@@ -20,7 +21,7 @@ import (
 type faultyLog struct {
 	t        *testing.T
 	injected error
-	fsys     *vfs.Faults
+	fsys     *vfstest.Faults
 	mem      *vfs.Mem
 	d        *Dir
 	l        *Log
@@ -180,11 +181,11 @@ func (r *faultyLog) killAndCheck(shutdown string) {
 func TestAnyOperationFailsOnce(t *testing.T) {
 	t.Parallel()
 	long.Test(t)
-	for _, recordErr := range []vfs.Fault{{Err: syscall.EIO}, {Err: syscall.ENOSPC, Short: 30}, {Err: syscall.EMFILE}} {
+	for _, recordErr := range []vfstest.Fault{{Err: syscall.EIO}, {Err: syscall.ENOSPC, Short: 30}, {Err: syscall.EMFILE}} {
 		for n := 1; ; n += faultStride {
 			m := vfs.NewMem()
-			r := &faultyLog{t: t, injected: recordErr.Err, mem: m, fsys: vfs.NewFaults(m)}
-			r.fsys.Fail(vfs.OpAny, "", n, recordErr)
+			r := &faultyLog{t: t, injected: recordErr.Err, mem: m, fsys: vfstest.NewFaults(m)}
+			r.fsys.Fail(vfstest.OpAny, "", n, recordErr)
 			r.runWorkload()
 			if len(r.fsys.Hits()) == 0 {
 				t.Logf("%d operations", n-1)
@@ -200,14 +201,14 @@ func TestCleaningFailsAnywhere(t *testing.T) {
 	t.Parallel()
 	for n := 1; ; n += faultStride {
 		m := vfs.NewMem()
-		f := vfs.NewFaults(m)
+		f := vfstest.NewFaults(m)
 		l := openLog(t, openDir(t, f))
 		if err := appendKeyed(t, l, 90, 7); err != nil {
 			t.Fatal(err)
 		}
 		want, err := latestByKey(l)
 		noErrors(t, err, l.Flush()) // A failed sync of the log itself would end its use.
-		f.Fail(vfs.OpAny, "", n, vfs.Fault{Err: syscall.EIO})
+		f.Fail(vfstest.OpAny, "", n, vfstest.Fault{Err: syscall.EIO})
 		err = compact(l, 2)
 		if met := len(f.Hits()) > 0; err != nil && !errors.Is(err, syscall.EIO) || !met && err != nil {
 			t.Fatalf("%v: %v", f.Hits(), err)

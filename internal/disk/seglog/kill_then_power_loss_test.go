@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 // A kill can leave the removal of segments unsynced. Once a restart has shown the log without them, a power
@@ -32,7 +33,7 @@ func TestRemovedSegmentsStayRemovedAfterKillAndPowerLoss(t *testing.T) {
 		for name, remove := range removals {
 			for n, finished := 0, false; !finished; n++ {
 				disk := vfs.NewMem()
-				faults := vfs.NewFaults(disk)
+				faults := vfstest.NewFaults(disk)
 				l, kill := open(faults)
 				for len(l.segments()) < 3 {
 					noErrors(t, l.Append(1_000_000, oneBatch(t, l.EndOffset(), 5, 1000, 0)))
@@ -40,7 +41,7 @@ func TestRemovedSegmentsStayRemovedAfterKillAndPowerLoss(t *testing.T) {
 				noErrors(t, l.Flush())
 				faults.HaltAfter(n)
 				err := remove(l)
-				if finished = err == nil; !errors.Is(err, vfs.ErrHalted) {
+				if finished = err == nil; !errors.Is(err, vfstest.ErrHalted) {
 					noErrors(t, err)
 				}
 				noErrors(t, kill())

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalda/kalda/internal/disk/survey"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -16,7 +17,7 @@ func TestSpliceSurvivesKillAndPowerLoss(t *testing.T) {
 	t.Parallel()
 	for n, finished := 0, false; !finished; n++ {
 		disk := vfs.NewMem()
-		faults := vfs.NewFaults(disk)
+		faults := vfstest.NewFaults(disk)
 		d := openDir(t, faults)
 		l := openLog(t, d)
 		appendBatches(t, l, 60)
@@ -46,7 +47,7 @@ func TestSplitSwapSurvivesKillDuringRecovery(t *testing.T) {
 	t.Parallel()
 	for n, finished := 0, false; !finished; n++ {
 		disk := vfs.NewMem()
-		faults := vfs.NewFaults(disk)
+		faults := vfstest.NewFaults(disk)
 		d := openDir(t, faults)
 		l := openLog(t, d)
 		noErrors(t, appendKeyed(t, l, 60, 60), l.Flush(), d.saveCheckpoints())
@@ -62,7 +63,7 @@ func TestSplitSwapSurvivesKillDuringRecovery(t *testing.T) {
 
 		for m, opened := 0, false; !opened && m < 30; m++ {
 			second := disk.AfterKill()
-			faults := vfs.NewFaults(second)
+			faults := vfstest.NewFaults(second)
 			d := openDir(t, faults)
 			faults.HaltAfter(m)
 			_, err := d.Open(Spec{Topic: "t", ID: testID, Config: cfg})

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
@@ -21,7 +22,7 @@ func TestRepairedBatchIsInTimeIndexAfterCrash(t *testing.T) {
 			t.Run(fmt.Sprintf("%s,powerLoss=%t", name, powerLoss), func(t *testing.T) {
 				for n, finished := 0, false; !finished; n++ {
 					disk := vfs.NewMem()
-					faults := vfs.NewFaults(disk)
+					faults := vfstest.NewFaults(disk)
 					d := openDir(t, faults)
 					l := openLog(t, d)
 					good := oneBatch(t, 6, 3, newest, 0)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/logdir"
 	"github.com/kalda/kalda/internal/testing/long"
@@ -118,10 +119,10 @@ func TestRetentionWaitsAfterATransientErrorInItsCheck(t *testing.T) {
 		}
 		noErrors(t, l.Roll(1), l.dir.Close(1))
 		editFile(t, m, "/data/t-0/"+logdir.SegmentName(0)+logdir.SuffixTimeIndex, func(b []byte) []byte { return b[:12] })
-		faults := vfs.NewFaults(m)
+		faults := vfstest.NewFaults(m)
 		l, err = openDir(t, faults).Open(spec)
 		noErrors(t, err, l.ensureLoaded())
-		faults.Fail(vfs.OpRead, segmentFile(0), n, vfs.Fault{Err: syscall.ENOMEM})
+		faults.Fail(vfstest.OpRead, segmentFile(0), n, vfstest.Fault{Err: syscall.ENOMEM})
 		if got, err := l.ExpiredUpTo(15_000, 4); got != NoOffset {
 			t.Errorf("read %d fails: expired up to %d: %v", n, got, err)
 		}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/testing/long"
 )
@@ -154,11 +155,11 @@ func TestMoveSurvivesACrashAtEveryStep(t *testing.T) {
 	long.Test(t)
 	for n := 0; ; n++ {
 		m := vfs.NewMem()
-		f := vfs.NewFaults(m)
+		f := vfstest.NewFaults(m)
 		f.HaltAfter(n)
 		r := &moveFixture{t: t}
 		err := r.run(f)
-		if err != nil && !errors.Is(err, vfs.ErrHalted) {
+		if err != nil && !errors.Is(err, vfstest.ErrHalted) {
 			t.Fatalf("operation %d: %v", n, err)
 		}
 		for seed := range uint64(5) {
@@ -183,8 +184,8 @@ func TestMoveSurvivesACrashAtEveryStep(t *testing.T) {
 func TestMoveToAFullDirectory(t *testing.T) {
 	t.Parallel()
 	for nth := 1; nth < 60; nth++ {
-		f := vfs.NewFaults(vfs.NewMem())
-		f.Fail(vfs.OpWrite, "/two/t-0.", nth, vfs.Fault{Err: syscall.ENOSPC, Short: nth % 3 * 40, Forever: true})
+		f := vfstest.NewFaults(vfs.NewMem())
+		f.Fail(vfstest.OpWrite, "/two/t-0.", nth, vfstest.Fault{Err: syscall.ENOSPC, Short: nth % 3 * 40, Forever: true})
 		r := &moveFixture{t: t}
 		err := r.run(f)
 		if r.mover != nil && r.log == r.mover.Target() {
@@ -375,7 +376,7 @@ func TestKillWhileCopyingReadsTheTailOnly(t *testing.T) {
 // skipped them, it would never get the records that replace them.
 func TestMoveOfALogThatIsTruncatedDuringCopy(t *testing.T) {
 	t.Parallel()
-	r, target := &moveFixture{t: t}, vfs.NewFaults(vfs.NewMem())
+	r, target := &moveFixture{t: t}, vfstest.NewFaults(vfs.NewMem())
 	err := r.open(target)
 	if err == nil {
 		r.from, err = OpenDir(vfs.NewMem(), "/one", quietOptions) // Its operations are not watched.
@@ -392,7 +393,7 @@ func TestMoveOfALogThatIsTruncatedDuringCopy(t *testing.T) {
 	if err := errors.Join(r.append(9), r.copyAll(1<<20), r.log.TruncateTo(21)); err != nil {
 		t.Fatal(err)
 	}
-	target.Watch(func(int, vfs.Op, string) { // This runs while the copy is being truncated to 21.
+	target.Watch(func(int, vfstest.Op, string) { // This runs while the copy is being truncated to 21.
 		if err := r.log.TruncateTo(12); err != nil {
 			t.Error(err)
 		}

@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
@@ -22,11 +22,11 @@ func TestPinnedTimestampIncludesSplicedBatch(t *testing.T) {
 	editFile(t, disk, segmentFile(0), func(b []byte) []byte { clear(b[bytes.Index(b, good):][35:43]); return b })
 	editFile(t, disk, firstTimeIndex(), func([]byte) []byte { return nil })
 	for n := 1; n < 10; n++ {
-		faults := vfs.NewFaults(disk.AfterKill())
+		faults := vfstest.NewFaults(disk.AfterKill())
 		l := openLoadedSpec(t, faults, spec)
 		_, _, _ = l.OffsetForTime(lateTime, new(batch.Decompressor))
 		hole := scrubAll(t, l)[0]
-		faults.Fail(vfs.OpRead, segmentFile(0), n, vfs.Fault{Err: syscall.EIO})
+		faults.Fail(vfstest.OpRead, segmentFile(0), n, vfstest.Fault{Err: syscall.EIO})
 		_, _ = l.Splice(hole, good)
 		faults.Clear()
 		if len(scrubAll(t, l)) == 0 {
@@ -44,7 +44,7 @@ func TestPinnedTimestampAllowsFramingRepair(t *testing.T) {
 		if emptyIndex {
 			editFile(t, disk, firstTimeIndex(), func([]byte) []byte { return nil })
 		}
-		faults := vfs.NewFaults(disk)
+		faults := vfstest.NewFaults(disk)
 		l := openLoadedSpec(t, faults, spec)
 		noErrors(t, l.segments()[0].reindex())
 		wantLateBatch(t, l, faults, 0)
@@ -90,7 +90,7 @@ func TestPinnedTimestampAfterKilledSpliceAndLaterDamage(t *testing.T) {
 	editFile(t, original, segmentFile(0), func(b []byte) []byte { b[bytes.Index(b, first)+len(first)-1]++; return b })
 	for n := range 12 {
 		disk := original.AfterKill()
-		faults := vfs.NewFaults(disk)
+		faults := vfstest.NewFaults(disk)
 		l := openLoadedSpec(t, faults, spec)
 		hole := scrubAll(t, l)[0]
 		faults.HaltAfter(n)
@@ -116,9 +116,9 @@ func TestPinnedTimestampErrorDoesNotEndRepairs(t *testing.T) {
 	damaged := oneBatch(t, 300, 3, 1000, 0)
 	editFile(t, disk, segmentFile(0), func(b []byte) []byte { clear(b[bytes.Index(b, damaged):][8:12]); return b })
 	for n := 1; n < 4; n++ {
-		faults := vfs.NewFaults(disk.AfterKill())
+		faults := vfstest.NewFaults(disk.AfterKill())
 		l := openLoadedSpec(t, faults, spec)
-		faults.Fail(vfs.OpRead, firstTimeIndex(), n, vfs.Fault{Err: syscall.EIO})
+		faults.Fail(vfstest.OpRead, firstTimeIndex(), n, vfstest.Fault{Err: syscall.EIO})
 		var err error
 		for range 3 {
 			var s Slice

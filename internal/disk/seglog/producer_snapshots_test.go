@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
@@ -60,10 +61,10 @@ func TestACheckpointSyncsTheSnapshotOfARollWithoutDelayingFlushes(t *testing.T) 
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		disk, release := vfs.NewMem(), make(chan struct{})
-		faults := vfs.NewFaults(disk)
+		faults := vfstest.NewFaults(disk)
 		l := openLog(t, openDir(t, faults))
 		appendBatches(t, l, 1)
-		faults.Fail(vfs.OpSync, ".snapshot", 1, vfs.Fault{Until: release})
+		faults.Fail(vfstest.OpSync, ".snapshot", 1, vfstest.Fault{Until: release})
 		noErrors(t, l.Roll(1), l.AwaitSync())
 		done := make(chan error)
 		go func() { done <- l.dir.Checkpoint(1_000_000) }()

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 // slowRename lets other goroutines run between a rename and the caller's next step.
@@ -52,11 +53,11 @@ func TestReadWhileRenamed(t *testing.T) {
 }
 
 func TestPurgeRetriesADeletionThatAFullDiskRefused(t *testing.T) {
-	f := vfs.NewFaults(vfs.NewMem())
+	f := vfstest.NewFaults(vfs.NewMem())
 	d := openDir(t, f)
 	l := openLog(t, d)
 	mustAppend(t, l, oneBatch(t, 0, 3, 1, 0))
-	f.Fail(vfs.OpRename, "t-0", 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
+	f.Fail(vfstest.OpRename, "t-0", 1, vfstest.Fault{Err: syscall.ENOSPC, Forever: true})
 	if l.Delete() == nil || d.PurgeDeleted(0, nil) == nil {
 		t.Fatal("the rename did not fail")
 	}
@@ -67,11 +68,11 @@ func TestPurgeRetriesADeletionThatAFullDiskRefused(t *testing.T) {
 }
 
 func TestDiscardCompletesADeletionThatAFullDiskRefused(t *testing.T) {
-	f := vfs.NewFaults(vfs.NewMem())
+	f := vfstest.NewFaults(vfs.NewMem())
 	d := openDir(t, f)
 	l := openLog(t, d)
 	mustAppend(t, l, oneBatch(t, 0, 3, 1, 0))
-	f.Fail(vfs.OpRename, "t-0", 1, vfs.Fault{Err: syscall.ENOSPC})
+	f.Fail(vfstest.OpRename, "t-0", 1, vfstest.Fault{Err: syscall.ENOSPC})
 	if l.Delete() == nil {
 		t.Fatal("the rename did not fail")
 	}
@@ -85,7 +86,7 @@ func TestDiscardCompletesADeletionThatAFullDiskRefused(t *testing.T) {
 
 // The sweep that makes room for the rename runs under the log's locks, so it must not retry the deletion.
 func TestDiscardOnADiskThatStaysFullReturns(t *testing.T) {
-	f := vfs.NewFaults(vfs.NewMem())
+	f := vfstest.NewFaults(vfs.NewMem())
 	d := openDir(t, f)
 	l := openLog(t, d)
 	appendBatches(t, l, 1)
@@ -94,7 +95,7 @@ func TestDiscardOnADiskThatStaysFullReturns(t *testing.T) {
 		t.Fatal(err)
 	}
 	appendBatches(t, other, 1)
-	f.Fail(vfs.OpRename, "t-0", 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
+	f.Fail(vfstest.OpRename, "t-0", 1, vfstest.Fault{Err: syscall.ENOSPC, Forever: true})
 	if l.Delete() == nil || other.Delete() != nil {
 		t.Fatal("only the first deletion should fail")
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
@@ -27,9 +28,9 @@ func TestReadErrorInRescanKeepsTimestamps(t *testing.T) {
 	mustAppend(t, l, oneBatch(t, last, 3, newest, 0))
 	noErrors(t, l.Flush(), d.saveCheckpoints(), d.Abandon(), writeDamageHints(disk, hintFile, []damageHint{firstHole}))
 	for n := 1; ; n++ {
-		faults := vfs.NewFaults(disk.AfterKill())
+		faults := vfstest.NewFaults(disk.AfterKill())
 		d := openDir(t, faults)
-		faults.Fail(vfs.OpRead, segmentFile(0), n, vfs.Fault{Err: syscall.EIO})
+		faults.Fail(vfstest.OpRead, segmentFile(0), n, vfstest.Fault{Err: syscall.EIO})
 		l, err := d.Open(spec)
 		if err == nil {
 			_ = l.active().reindex() // The log stays in use if this fails.
@@ -55,7 +56,7 @@ func TestKilledSpliceKeepsTimestamp(t *testing.T) {
 		t.Run(fmt.Sprintf("hintFails=%t", hintFails), func(t *testing.T) {
 			for n, finished := 0, false; !finished && n < 40; n++ {
 				disk := vfs.NewMem()
-				faults := vfs.NewFaults(disk)
+				faults := vfstest.NewFaults(disk)
 				d := openDir(t, faults)
 				l := openLog(t, d)
 				good := oneBatch(t, 6, 3, newest, 0)
@@ -65,7 +66,7 @@ func TestKilledSpliceKeepsTimestamp(t *testing.T) {
 				noErrors(t, l.Flush(), d.saveCheckpoints())
 				editFile(t, disk, segmentFile(0), func(b []byte) []byte { clear(b[bytes.Index(b, good):][35:43]); return b })
 				if hintFails {
-					faults.Fail(vfs.OpWrite, logdir.FileDamageHints, 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
+					faults.Fail(vfstest.OpWrite, logdir.FileDamageHints, 1, vfstest.Fault{Err: syscall.ENOSPC, Forever: true})
 				}
 				hole := scrubAll(t, l)[0]
 				faults.HaltAfter(n)
@@ -95,9 +96,9 @@ func TestHintedRescanOnFullDiskKeepsHoles(t *testing.T) {
 	l := logWithTwoHoles(t, disk)
 	scrubAll(t, l)
 	noErrors(t, l.dir.Close(1))
-	faults := vfs.NewFaults(disk)
+	faults := vfstest.NewFaults(disk)
 	d := openDir(t, faults)
-	faults.Fail(vfs.OpWrite, "index", 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
+	faults.Fail(vfstest.OpWrite, "index", 1, vfstest.Fault{Err: syscall.ENOSPC, Forever: true})
 	l = openLog(t, d)
 	wantHoles(t, l, firstHole, secondHole)
 	wantHoles(t, openLog(t, openDir(t, disk.AfterPowerLoss(0))), firstHole, secondHole)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
@@ -98,12 +99,12 @@ func TestReplacement_NoticesATruncation(t *testing.T) {
 
 func TestReplacement_AnErrorLeavesOneWholeLog(t *testing.T) {
 	t.Parallel()
-	for _, op := range []vfs.Op{vfs.OpOpen, vfs.OpRead, vfs.OpWrite, vfs.OpSync, vfs.OpSyncDir, vfs.OpRename} {
+	for _, op := range []vfstest.Op{vfstest.OpOpen, vfstest.OpRead, vfstest.OpWrite, vfstest.OpSync, vfstest.OpSyncDir, vfstest.OpRename} {
 		for n, failed := 1, true; failed; n++ {
-			faults := vfs.NewFaults(vfs.NewMem())
+			faults := vfstest.NewFaults(vfs.NewMem())
 			l, batches := logToReplace(t, openDir(t, faults))
 			path := l.Path()
-			faults.Fail(op, "", n, vfs.Fault{Err: syscall.EIO})
+			faults.Fail(op, "", n, vfstest.Fault{Err: syscall.EIO})
 			r, swapped, _ := replace(l, batches)
 			failed = len(faults.Hits()) > 0
 			faults.ClearRules()

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
@@ -37,12 +38,12 @@ func openLoadedSpec(t *testing.T, disk vfs.FS, spec Spec) *Log {
 	return l
 }
 
-func wantLateBatch(t *testing.T, l *Log, faults *vfs.Faults, n int) {
+func wantLateBatch(t *testing.T, l *Log, faults *vfstest.Faults, n int) {
 	t.Helper()
 	if got, _, err := l.OffsetForTime(lateTime, new(batch.Decompressor)); err == nil && got.Offset != lateOffset {
 		t.Errorf("read %d failed: the lookup gives offset %d, want %d", n, got.Offset, lateOffset)
 	}
-	faults.Fail(vfs.OpRead, segmentFile(0), 1, vfs.Fault{Err: syscall.EIO})
+	faults.Fail(vfstest.OpRead, segmentFile(0), 1, vfstest.Fault{Err: syscall.EIO})
 	if _, err := l.ApplyRetention(lateTime+10, l.EndOffset()); l.LocalStart() > lateOffset {
 		t.Errorf("read %d failed, then one in retention: start %d, error %v", n, l.LocalStart(), err)
 	}
@@ -52,9 +53,9 @@ func TestLateBatchSurvivesRestartAfterFailedRescan(t *testing.T) {
 	t.Parallel()
 	disk, spec := sealedWithLateBatch(t)
 	for n := 1; n < 10; n++ {
-		faults := vfs.NewFaults(disk.AfterKill())
+		faults := vfstest.NewFaults(disk.AfterKill())
 		l := openLoadedSpec(t, faults, spec)
-		faults.Fail(vfs.OpRead, segmentFile(0), n, vfs.Fault{Err: syscall.EIO})
+		faults.Fail(vfstest.OpRead, segmentFile(0), n, vfstest.Fault{Err: syscall.EIO})
 		_ = l.segments()[0].reindex()
 		faults.Clear()
 		noErrors(t, l.dir.Close(1))
@@ -66,10 +67,10 @@ func TestLateBatchSurvivesTwoReadErrorsInRescan(t *testing.T) {
 	t.Parallel()
 	disk, spec := sealedWithLateBatch(t)
 	for n := 2; n < 6; n++ {
-		faults := vfs.NewFaults(disk.AfterKill())
+		faults := vfstest.NewFaults(disk.AfterKill())
 		l := openLoadedSpec(t, faults, spec)
-		faults.Fail(vfs.OpRead, segmentFile(0), 1, vfs.Fault{Err: syscall.EIO})
-		faults.Fail(vfs.OpRead, segmentFile(0), n, vfs.Fault{Err: syscall.EIO})
+		faults.Fail(vfstest.OpRead, segmentFile(0), 1, vfstest.Fault{Err: syscall.EIO})
+		faults.Fail(vfstest.OpRead, segmentFile(0), n, vfstest.Fault{Err: syscall.EIO})
 		_ = l.segments()[0].reindex()
 		faults.Clear()
 		wantLateBatch(t, l, faults, n)
@@ -82,10 +83,10 @@ func TestLateBatchSurvivesReadErrorInSplice(t *testing.T) {
 	good := oneBatch(t, lateOffset, 3, lateTime, 0)
 	editFile(t, disk, segmentFile(0), func(b []byte) []byte { clear(b[bytes.Index(b, good):][35:43]); return b })
 	for n := 1; n < 14; n++ {
-		faults := vfs.NewFaults(disk.AfterKill())
+		faults := vfstest.NewFaults(disk.AfterKill())
 		l := openLoadedSpec(t, faults, spec)
 		hole := scrubAll(t, l)[0]
-		faults.Fail(vfs.OpRead, segmentFile(0), n, vfs.Fault{Err: syscall.EIO})
+		faults.Fail(vfstest.OpRead, segmentFile(0), n, vfstest.Fault{Err: syscall.EIO})
 		_, _ = l.Splice(hole, good)
 		faults.Clear()
 		if len(scrubAll(t, l)) == 0 {
@@ -110,7 +111,7 @@ func TestLateBatchIndexIsRebuiltOnce(t *testing.T) {
 func TestLateBatchIsFoundDuringRescan(t *testing.T) {
 	t.Parallel()
 	disk, spec := sealedWithLateBatch(t)
-	faults := vfs.NewFaults(disk)
+	faults := vfstest.NewFaults(disk)
 	l := openLoadedSpec(t, faults, spec)
 	_, _, err := l.OffsetForTime(lateTime, new(batch.Decompressor))
 	noErrors(t, err)

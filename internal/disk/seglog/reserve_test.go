@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalda/kalda/internal/disk/reserve"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -66,11 +67,11 @@ func TestDeletedFilesAreRemovedBeforeTheReserveIsUsed(t *testing.T) {
 func TestSegmentsAreDeletedOnAFullDisk(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
-	faults := vfs.NewFaults(m)
+	faults := vfstest.NewFaults(m)
 	l := openLog(t, openDir(t, faults))
 	appendBatches(t, l, 60)
-	faults.Fail(vfs.OpWrite, "", 1, vfs.Fault{Err: syscall.EDQUOT, Forever: true})
-	faults.Fail(vfs.OpRename, "", 1, vfs.Fault{Err: syscall.EDQUOT, Forever: true})
+	faults.Fail(vfstest.OpWrite, "", 1, vfstest.Fault{Err: syscall.EDQUOT, Forever: true})
+	faults.Fail(vfstest.OpRename, "", 1, vfstest.Fault{Err: syscall.EDQUOT, Forever: true})
 	if err := l.Roll(0); !vfs.LacksSpace(err) {
 		t.Fatal(err)
 	}

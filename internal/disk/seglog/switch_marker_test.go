@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalda/kalda/internal/disk/survey"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -14,18 +15,18 @@ import (
 func TestOnlyTheCurrentFolderLosesItsSwitchMarker(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		op                vfs.Op
+		op                vfstest.Op
 		path              string
 		moved, bothMarked bool // bothMarked: the current folder keeps its marker too.
 	}{
-		"mark of the copy":     {op: vfs.OpOpen, path: "-future/" + logdir.FileSwitchMarker},
-		"mark of the source":   {op: vfs.OpOpen, path: "/one/t-0/" + logdir.FileSwitchMarker},
-		"rename of the copy":   {op: vfs.OpRename, path: "/two/t-0"},
-		"removal of the mark":  {op: vfs.OpRemove, path: logdir.FileSwitchMarker, moved: true, bothMarked: true},
-		"rename of the source": {op: vfs.OpRename, path: "/one/t-0", moved: true},
+		"mark of the copy":     {op: vfstest.OpOpen, path: "-future/" + logdir.FileSwitchMarker},
+		"mark of the source":   {op: vfstest.OpOpen, path: "/one/t-0/" + logdir.FileSwitchMarker},
+		"rename of the copy":   {op: vfstest.OpRename, path: "/two/t-0"},
+		"removal of the mark":  {op: vfstest.OpRemove, path: logdir.FileSwitchMarker, moved: true, bothMarked: true},
+		"rename of the source": {op: vfstest.OpRename, path: "/one/t-0", moved: true},
 	} {
 		disk, r := vfs.NewMem(), &moveFixture{t: t}
-		f := vfs.NewFaults(disk)
+		f := vfstest.NewFaults(disk)
 		err := r.open(f)
 		if err != nil {
 			t.Fatal(err)
@@ -35,7 +36,7 @@ func TestOnlyTheCurrentFolderLosesItsSwitchMarker(t *testing.T) {
 		if r.mover, err = r.to.StartMove(r.log); err != nil || errors.Join(r.copyAll(1<<20), r.mover.SyncTarget()) != nil {
 			t.Fatal("cannot copy", err)
 		}
-		f.Fail(c.op, c.path, 1, vfs.Fault{Err: syscall.EIO, Forever: true})
+		f.Fail(c.op, c.path, 1, vfstest.Fault{Err: syscall.EIO, Forever: true})
 		if err := r.mover.Finish(); (err == nil) != c.moved {
 			t.Fatalf("%s: %v", name, err)
 		}

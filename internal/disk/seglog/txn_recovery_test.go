@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/logdir"
 	"github.com/kalda/kalda/internal/format/logindex"
 )
@@ -26,11 +27,11 @@ func TestZeroedTxnIndexAbortsNothing(t *testing.T) {
 func TestAbortSurvivesALackOfDescriptors(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
-	faults := vfs.NewFaults(m)
+	faults := vfstest.NewFaults(m)
 	d := openDir(t, faults)
 	l := openLog(t, d)
 	appendBatches(t, l, 2)
-	faults.Fail(vfs.OpOpen, "", 1, vfs.Fault{Err: syscall.EMFILE, Forever: true})
+	faults.Fail(vfstest.OpOpen, "", 1, vfstest.Fault{Err: syscall.EMFILE, Forever: true})
 	if l.AppendAborted(AbortedTxn{First: 1, Last: 5}) == nil || l.Flush() == nil {
 		t.Fatal("no error without descriptors")
 	}

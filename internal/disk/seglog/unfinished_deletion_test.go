@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -53,11 +54,11 @@ func beginDeletingAll(t *testing.T, fsys vfs.FS) *Log {
 func TestFinishDeletionKeepsTheSnapshotThatAFailedResetLeft(t *testing.T) {
 	t.Parallel()
 	mem := vfs.NewMem()
-	faults := vfs.NewFaults(mem)
+	faults := vfstest.NewFaults(mem)
 	l := beginDeletingAll(t, faults)
 	first := l.FirstSegmentBase()
 	appendBatches(t, l, 3)
-	faults.Fail(vfs.OpRemove, logdir.SuffixTimeIndex, 1, vfs.Fault{Err: syscall.EIO})
+	faults.Fail(vfstest.OpRemove, logdir.SuffixTimeIndex, 1, vfstest.Fault{Err: syscall.EIO})
 	if l.TruncateFully(100) == nil {
 		t.Fatal("setup: the reset has succeeded")
 	}

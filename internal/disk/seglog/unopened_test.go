@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
@@ -110,9 +111,9 @@ func TestLackOfDescriptorsDoesNotLowerTheAssumedLogStart(t *testing.T) {
 	noErrors(t, m.MkdirAll("/data/t-0", 0o755),
 		vfs.WriteFile(m, segmentFile(9), oneBatch(t, 9, 3, 1, 1)),
 		vfs.WriteFile(m, filepath.Join("/data/t-0", logdir.FileEpochs), logdir.EncodeEpochs([]EpochEntry{{Epoch: 1, Start: 6}})))
-	faults := vfs.NewFaults(m)
+	faults := vfstest.NewFaults(m)
 	d := openDir(t, faults)
-	faults.Fail(vfs.OpOpen, logdir.FileEpochs, 1, vfs.Fault{Err: syscall.EMFILE})
+	faults.Fail(vfstest.OpOpen, logdir.FileEpochs, 1, vfstest.Fault{Err: syscall.EMFILE})
 	spec := Spec{Topic: "t", Config: testConfig()}
 	spec.Config.Tiered = true
 	l, err := d.Open(spec)

@@ -1,4 +1,4 @@
-package vfs
+package vfs_test
 
 import (
 	"errors"
@@ -9,26 +9,29 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 // All implementations reject the operations that the operating system rejects, and agree on its edge cases.
 func TestInvalidOperationsFail(t *testing.T) {
-	mem := NewMem()
+	mem := vfs.NewMem()
 	if err := mem.MkdirAll("/root", 0o755); err != nil {
 		t.Fatal(err)
 	}
 	for name, c := range map[string]struct {
-		fs   FS
+		fs   vfs.FS
 		root string
-	}{"os": {OS(), t.TempDir()}, "mem": {mem, "/root"}, "faults": {NewFaults(OS()), t.TempDir()}} {
+	}{"os": {vfs.OS(), t.TempDir()}, "mem": {mem, "/root"}, "faults": {vfstest.NewFaults(vfs.OS()), t.TempDir()}} {
 		t.Run(name, func(t *testing.T) { checkInvalidOperations(t, c.fs, c.root) })
 	}
 }
 
-func checkInvalidOperations(t *testing.T, fsys FS, root string) {
+func checkInvalidOperations(t *testing.T, fsys vfs.FS, root string) {
 	p := func(s string) string { return filepath.Join(root, s) }
-	if err := errors.Join(fsys.MkdirAll(p("d/full"), 0o755), WriteInPlace(fsys, p("f"), []byte("hello"), false),
-		WriteInPlace(fsys, p("d/full/g"), nil, false), fsys.MkdirAll(p("other"), 0o755)); err != nil {
+	if err := errors.Join(fsys.MkdirAll(p("d/full"), 0o755), vfs.WriteInPlace(fsys, p("f"), []byte("hello"), false),
+		vfs.WriteInPlace(fsys, p("d/full/g"), nil, false), fsys.MkdirAll(p("other"), 0o755)); err != nil {
 		t.Fatal(err)
 	}
 	for name, err := range map[string]error{
@@ -41,8 +44,8 @@ func checkInvalidOperations(t *testing.T, fsys FS, root string) {
 		"chtime of a missing file":             fsys.Chtime(p("none"), time.Now()),
 		"sync of a missing directory":          fsys.SyncDir(p("none")),
 		"lock in a missing directory":          errorOf(fsys.Lock(p("none/lock"))),
-		"write in a missing directory":         WriteFile(fsys, p("none/f"), nil),
-		"read of a missing file":               errorOf(ReadFile(fsys, p("none"))),
+		"write in a missing directory":         vfs.WriteFile(fsys, p("none/f"), nil),
+		"read of a missing file":               errorOf(vfs.ReadFile(fsys, p("none"))),
 	} {
 		if err == nil {
 			t.Errorf("%s: not refused", name)
@@ -89,13 +92,13 @@ func checkInvalidOperations(t *testing.T, fsys FS, root string) {
 
 // A kill keeps the boot id and everything that was written. A power loss changes the boot id.
 func TestBoot(t *testing.T) {
-	m := NewMem()
-	if err := WriteInPlace(m, "/f", []byte("unsynced"), false); err != nil {
+	m := vfs.NewMem()
+	if err := vfs.WriteInPlace(m, "/f", []byte("unsynced"), false); err != nil {
 		t.Fatal(err)
 	}
 	if k := m.AfterKill(); k.Boot() != m.Boot() {
 		t.Error("a kill changed the boot id")
-	} else if b, err := ReadFile(k, "/f"); err != nil || string(b) != "unsynced" {
+	} else if b, err := vfs.ReadFile(k, "/f"); err != nil || string(b) != "unsynced" {
 		t.Errorf("after a kill: %q %v", b, err)
 	}
 	if m.AfterPowerLoss(1).Boot() == m.Boot() {
@@ -106,12 +109,12 @@ func TestBoot(t *testing.T) {
 func TestIsTransient(t *testing.T) {
 	wrap := func(err error) error { return &fs.PathError{Op: "write", Path: "f", Err: err} }
 	for _, err := range []error{syscall.ENOSPC, syscall.EDQUOT, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM} {
-		if !IsTransient(wrap(err)) {
+		if !vfs.IsTransient(wrap(err)) {
 			t.Errorf("%v does not count as transient", err)
 		}
 	}
 	for _, err := range []error{syscall.EIO, syscall.EROFS, fs.ErrNotExist, nil} {
-		if IsTransient(wrap(err)) {
+		if vfs.IsTransient(wrap(err)) {
 			t.Errorf("%v counts as transient", err)
 		}
 	}
@@ -120,20 +123,20 @@ func TestIsTransient(t *testing.T) {
 // If WriteFile fails before or at its rename, the old content stays. If it fails later, the new one is
 // complete.
 func TestWriteFile_Fails(t *testing.T) {
-	for _, op := range []Op{OpOpen, OpWrite, OpSync, OpRename, OpSyncDir} {
-		f := NewFaults(NewMem())
-		if err := WriteFile(f, "/f", []byte("old")); err != nil {
+	for _, op := range []vfstest.Op{vfstest.OpOpen, vfstest.OpWrite, vfstest.OpSync, vfstest.OpRename, vfstest.OpSyncDir} {
+		f := vfstest.NewFaults(vfs.NewMem())
+		if err := vfs.WriteFile(f, "/f", []byte("old")); err != nil {
 			t.Fatal(err)
 		}
-		f.Fail(op, "", 1, Fault{Err: syscall.EIO})
-		if err := WriteFile(f, "/f", []byte("new")); !errors.Is(err, syscall.EIO) {
+		f.Fail(op, "", 1, vfstest.Fault{Err: syscall.EIO})
+		if err := vfs.WriteFile(f, "/f", []byte("new")); !errors.Is(err, syscall.EIO) {
 			t.Errorf("%s: %v", op, err)
 		}
 		want := "old"
-		if op == OpSyncDir {
+		if op == vfstest.OpSyncDir {
 			want = "new"
 		}
-		if b, err := ReadFile(f, "/f"); err != nil || string(b) != want {
+		if b, err := vfs.ReadFile(f, "/f"); err != nil || string(b) != want {
 			t.Errorf("%s: %q %v", op, b, err)
 		}
 	}

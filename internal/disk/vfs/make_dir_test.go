@@ -1,20 +1,23 @@
-package vfs
+package vfs_test
 
 import (
 	"errors"
 	"syscall"
 	"testing"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 func TestMakeDirCompletesAKilledCall(t *testing.T) {
 	for n := range 7 {
-		disk := NewMem()
-		killed := NewFaults(disk)
+		disk := vfs.NewMem()
+		killed := vfstest.NewFaults(disk)
 		killed.HaltAfter(n)
-		if err := MakeDir(killed, "/a/b/c", 0o755); (err == nil) != (n == 6) {
+		if err := vfs.MakeDir(killed, "/a/b/c", 0o755); (err == nil) != (n == 6) {
 			t.Fatalf("with %d operations: %v", n, err)
 		}
-		err := MakeDir(disk, "/a/b/c/", 0o755)
+		err := vfs.MakeDir(disk, "/a/b/c/", 0o755)
 		if _, lost := disk.AfterPowerLoss(0).Stat("/a/b/c"); err != nil || lost != nil {
 			t.Errorf("killed after %d operations: %v, %v", n, err, lost)
 		}
@@ -25,12 +28,12 @@ func TestMakeDirAcceptsAMountPointWhoseParentCannotBeSynced(t *testing.T) {
 	for cause, want := range map[error]error{
 		syscall.EACCES: nil, syscall.EINVAL: nil, syscall.EROFS: nil, syscall.EIO: syscall.EIO,
 	} {
-		disk := NewFaults(NewMem())
+		disk := vfstest.NewFaults(vfs.NewMem())
 		if err := disk.MkdirAll("/mnt/data", 0o755); err != nil {
 			t.Fatal(err)
 		}
-		disk.Fail(OpSyncDir, "/mnt", 1, Fault{Err: cause})
-		if err := MakeDir(disk, "/mnt/data", 0o755); !errors.Is(err, want) {
+		disk.Fail(vfstest.OpSyncDir, "/mnt", 1, vfstest.Fault{Err: cause})
+		if err := vfs.MakeDir(disk, "/mnt/data", 0o755); !errors.Is(err, want) {
 			t.Errorf("%v: got %v, want %v", cause, err, want)
 		}
 	}

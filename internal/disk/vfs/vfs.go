@@ -1,6 +1,7 @@
-// Package vfs is the file system interface through which all durable state is read and written. It has three
-// implementations: OS for the operating system, Mem for an in-memory file system that can simulate a power
-// loss, and Faults, which injects scripted errors into either.
+// Package vfs is the file system interface through which all durable state is read and written. It has two
+// implementations: OS for the operating system, and Mem in memory. A node uses Mem to fetch the quorum's
+// metadata without touching its own log, and tests use it to simulate a power loss or a full disk. Package
+// vfstest injects scripted errors into either.
 package vfs
 
 import (

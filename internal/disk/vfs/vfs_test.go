@@ -1,4 +1,4 @@
-package vfs
+package vfs_test
 
 import (
 	"bytes"
@@ -7,25 +7,27 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"syscall"
 	"testing"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 // Every file system behaves the same as long as nothing fails.
 func TestOperations(t *testing.T) {
-	mem := NewMem()
+	mem := vfs.NewMem()
 	if err := mem.MkdirAll("/root", 0o755); err != nil {
 		t.Fatal(err)
 	}
 	for name, c := range map[string]struct {
-		fs   FS
+		fs   vfs.FS
 		root string
-	}{"os": {OS(), t.TempDir()}, "mem": {mem, "/root"}, "faults": {NewFaults(OS()), t.TempDir()}} {
+	}{"os": {vfs.OS(), t.TempDir()}, "mem": {mem, "/root"}, "faults": {vfstest.NewFaults(vfs.OS()), t.TempDir()}} {
 		t.Run(name, func(t *testing.T) { checkOperations(t, c.fs, c.root) })
 	}
 }
 
-func checkOperations(t *testing.T, fsys FS, root string) {
+func checkOperations(t *testing.T, fsys vfs.FS, root string) {
 	ok := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -34,22 +36,22 @@ func checkOperations(t *testing.T, fsys FS, root string) {
 	}
 	p := func(s string) string { return filepath.Join(root, s) }
 	ok(fsys.MkdirAll(p("a/b"), 0o755))
-	ok(WriteFile(fsys, p("a/b/f"), []byte("hello")))
-	ok(WriteFile(fsys, p("a/b/f"), []byte("hi")))
+	ok(vfs.WriteFile(fsys, p("a/b/f"), []byte("hello")))
+	ok(vfs.WriteFile(fsys, p("a/b/f"), []byte("hi")))
 	f, err := fsys.OpenFile(p("a/b/f"), os.O_RDWR, 0)
 	ok(err)
-	ok(WriteSync(f, make([]byte, 100<<10), 4))
+	ok(vfs.WriteSync(f, make([]byte, 100<<10), 4))
 	_, err = f.WriteAt([]byte("y"), 4)
 	ok(err)
 	ok(f.Datasync())
-	ok(WriteSync(f, []byte("x"), 4))
+	ok(vfs.WriteSync(f, []byte("x"), 4))
 	ok(f.Truncate(6))
 	ok(f.Sync())
 	if info, err := f.Stat(); err != nil || info.Size() != 6 || info.IsDir() {
 		t.Fatal(info, err)
 	}
 	ok(f.Close())
-	if b, err := ReadFile(fsys, p("a/b/f")); err != nil || !bytes.Equal(b, []byte("hi\x00\x00x\x00")) {
+	if b, err := vfs.ReadFile(fsys, p("a/b/f")); err != nil || !bytes.Equal(b, []byte("hi\x00\x00x\x00")) {
 		t.Fatalf("%q %v", b, err)
 	}
 	ok(fsys.Chmod(p("a/b/f"), 0o444))
@@ -79,7 +81,7 @@ func checkOperations(t *testing.T, fsys FS, root string) {
 	ok(fsys.RemoveAll(p("a")))
 	lock, err := fsys.Lock(p(".lock"))
 	ok(err)
-	if _, err := fsys.Lock(p(".lock")); !errors.Is(err, ErrLocked) {
+	if _, err := fsys.Lock(p(".lock")); !errors.Is(err, vfs.ErrLocked) {
 		t.Fatal(err)
 	}
 	ok(lock.Close())
@@ -89,7 +91,7 @@ func errorOf[T any](_ T, err error) error { return err }
 
 // What was synced survives a power loss with every seed. The seed decides what else survives.
 func TestPowerLoss(t *testing.T) {
-	m := NewMem()
+	m := vfs.NewMem()
 	_ = m.MkdirAll("/d", 0o755)
 	_ = m.SyncDir("/")
 	f, err := m.OpenFile("/d/f", os.O_RDWR|os.O_CREATE, 0o644)
@@ -107,9 +109,9 @@ func TestPowerLoss(t *testing.T) {
 	seen := map[string]bool{}
 	for seed := range uint64(200) {
 		c := m.AfterPowerLoss(seed)
-		b, err := ReadFile(c, "/d/f")
+		b, err := vfs.ReadFile(c, "/d/f")
 		if err != nil {
-			if b, err = ReadFile(c, "/d/g"); err != nil {
+			if b, err = vfs.ReadFile(c, "/d/g"); err != nil {
 				t.Fatal("neither the old name nor the new one has survived")
 			}
 			seen["renamed"] = true
@@ -118,56 +120,12 @@ func TestPowerLoss(t *testing.T) {
 			t.Fatalf("seed %d: %q", seed, b)
 		}
 		seen[fmt.Sprint(len(b))] = true
-		again, err := ReadFile(m.AfterPowerLoss(seed), "/d/f")
+		again, err := vfs.ReadFile(m.AfterPowerLoss(seed), "/d/f")
 		if err == nil && !bytes.Equal(again, b) {
 			t.Fatal("the same seed gave different outcomes")
 		}
 	}
 	if !seen["renamed"] || !seen["7"] || !seen["20"] || len(seen) < 5 {
 		t.Fatal(seen)
-	}
-}
-
-func TestFaults(t *testing.T) {
-	f := NewFaults(NewMem())
-	_ = f.MkdirAll("/d", 0o755)
-	f.Fail(OpWrite, "log", 2, Fault{Err: syscall.ENOSPC, Short: 3})
-	f.Fail(OpSync, "log", 1, Fault{Err: syscall.EIO, Forever: true})
-	x, err := f.OpenFile("/d/x.log", os.O_RDWR|os.O_CREATE, 0o644)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if n, err := x.WriteAt([]byte("first"), 0); n != 5 || err != nil {
-		t.Fatal(n, err)
-	}
-	if n, err := x.WriteAt([]byte("second"), 5); n != 3 || !errors.Is(err, syscall.ENOSPC) {
-		t.Fatal(n, err)
-	}
-	for range 2 {
-		if err := x.Datasync(); !errors.Is(err, syscall.EIO) {
-			t.Fatal(err)
-		}
-	}
-	f.Clear()
-	if err := x.Sync(); err != nil {
-		t.Fatal(err)
-	}
-	var ops []Op
-	f.Watch(func(_ int, op Op, _ string) { ops = append(ops, op) })
-	f.HaltAfter(1)
-	if err := f.SyncDir("/d"); err != nil {
-		t.Fatal(err)
-	}
-	for _, err := range []error{
-		f.Remove("/d/x.log"), f.RemoveAll("/d"), f.Rename("/d", "/e"), f.MkdirAll("/e", 0),
-		f.SyncDir("/d"), x.Truncate(0), errorOf(f.ReadDir("/d")), errorOf(f.Stat("/d")), errorOf(f.Lock("/d/l")),
-		errorOf(f.OpenFile("/d/y", os.O_CREATE, 0)), errorOf(x.ReadAt(make([]byte, 1), 0)),
-	} {
-		if !errors.Is(err, ErrHalted) {
-			t.Fatal(err)
-		}
-	}
-	if len(ops) != 9 || ops[0] != OpSyncDir || f.Ops() < 9 {
-		t.Fatal(ops)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/testing/long"
 )
@@ -143,14 +144,14 @@ func (l *workload) maintain(s *Store, round int) error {
 // does the start after that.
 func TestPowerCutAtEveryOperation(t *testing.T) {
 	long.Test(t)
-	total := vfs.NewFaults(vfs.NewMem())
+	total := vfstest.NewFaults(vfs.NewMem())
 	if err := new(workload).run(total); err != nil {
 		t.Fatal(err)
 	}
 	for n := range total.Ops() {
 		for seed := range uint64(6) {
 			mem := vfs.NewMem()
-			faults := vfs.NewFaults(mem)
+			faults := vfstest.NewFaults(mem)
 			faults.HaltAfter(n)
 			l := &workload{}
 			_ = l.run(faults)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
@@ -386,17 +387,17 @@ func TestDamage_RestoredSnapshot(t *testing.T) {
 // An I/O error is not corruption, so nothing is truncated or skipped because of it.
 func TestDamage_IOErrorIsNotCorruption(t *testing.T) {
 	base := threeLogs(t)
-	total := vfs.NewFaults(base.AfterKill())
+	total := vfstest.NewFaults(base.AfterKill())
 	if s, err := Open(Options{FS: total, DataDir: "/d"}); err != nil {
 		t.Fatal(err)
 	} else if _, err := s.Recover(new(fakeTree)); err != nil {
 		t.Fatal(err)
 	}
-	for _, op := range []vfs.Op{vfs.OpRead, vfs.OpOpen, vfs.OpStat, vfs.OpReadDir} {
+	for _, op := range []vfstest.Op{vfstest.OpRead, vfstest.OpOpen, vfstest.OpStat, vfstest.OpReadDir} {
 		for nth := range total.Ops() {
 			fsys := base.AfterKill()
-			faults := vfs.NewFaults(fsys)
-			faults.Fail(op, "", nth+1, vfs.Fault{Err: syscall.EIO})
+			faults := vfstest.NewFaults(fsys)
+			faults.Fail(op, "", nth+1, vfstest.Fault{Err: syscall.EIO})
 			s, err := Open(Options{FS: faults, DataDir: "/d"})
 			if err == nil {
 				_, err = s.Recover(new(fakeTree))
@@ -417,13 +418,13 @@ func TestDamage_IOErrorIsNotCorruption(t *testing.T) {
 func TestTruncateTo(t *testing.T) {
 	base := threeLogs(t)
 	for _, zxid := range []jute.Zxid{0, 9, 10, 11, 20, 25, 29} {
-		ops := vfs.NewFaults(base.AfterKill())
+		ops := vfstest.NewFaults(base.AfterKill())
 		if _, err := recoverAndTruncate(ops, zxid); err != nil {
 			t.Fatalf("to %v: %v", zxid, err)
 		}
 		for n := range ops.Ops() + 1 {
 			disk := base.AfterKill()
-			faults := vfs.NewFaults(disk)
+			faults := vfstest.NewFaults(disk)
 			if n < ops.Ops() {
 				faults.HaltAfter(n)
 			}

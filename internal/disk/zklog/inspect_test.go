@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
@@ -109,9 +110,9 @@ func TestSynchronization_WithDiskErrors(t *testing.T) {
 	base := threeLogs(t)
 	for nth := 1; ; nth++ {
 		disk := base.AfterKill()
-		faults := vfs.NewFaults(disk)
+		faults := vfstest.NewFaults(disk)
 		s := recoverStore(t, faults)
-		faults.Fail(vfs.OpAny, "", nth, vfs.Fault{Err: syscall.EIO})
+		faults.Fail(vfstest.OpAny, "", nth, vfstest.Fault{Err: syscall.EIO})
 		leader := treeAfter(40)
 		_, epochErr := s.LoadEpochs()
 		_, _, diffErr := s.ReadDiff(25, 30, 1<<20)

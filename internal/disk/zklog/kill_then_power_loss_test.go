@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 // A server tells its leader the history and the epochs that its start has found. So they must survive a power
@@ -33,11 +34,11 @@ func TestRecoveredStateSurvivesPowerLoss(t *testing.T) {
 	} {
 		for n, finished := 0, false; !finished; n++ {
 			disk := threeLogs(t)
-			faults := vfs.NewFaults(disk)
+			faults := vfstest.NewFaults(disk)
 			s, _ := start(faults)
 			faults.HaltAfter(n)
 			err := change(s)
-			if finished = err == nil; !finished && !errors.Is(err, vfs.ErrHalted) {
+			if finished = err == nil; !finished && !errors.Is(err, vfstest.ErrHalted) {
 				t.Fatalf("%s: %v", name, err)
 			}
 			_ = s.Close() // On a halted disk, this only releases the lock.

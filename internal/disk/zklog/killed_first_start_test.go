@@ -5,13 +5,14 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 // A first start that is killed can leave the names of its new directories unsynced.
 func TestHistorySurvivesPowerLossAfterKilledFirstStart(t *testing.T) {
 	for n, finished := 0, false; !finished; n++ {
 		disk := vfs.NewMem()
-		faults := vfs.NewFaults(disk)
+		faults := vfstest.NewFaults(disk)
 		faults.HaltAfter(n)
 		first, err := Open(Options{FS: faults, DataDir: "/d"})
 		if finished = err == nil; finished {

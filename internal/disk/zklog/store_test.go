@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
@@ -75,18 +76,18 @@ func TestTakeInitialize(t *testing.T) {
 // After a failed write or sync, every further operation fails. A restart recovers all that was synced before.
 func TestStore_StaysFailedAfterDiskError(t *testing.T) {
 	for _, c := range []struct {
-		op    vfs.Op
+		op    vfstest.Op
 		short int
 		err   error
 	}{
-		{vfs.OpWrite, 0, syscall.ENOSPC},
-		{vfs.OpWrite, 30, syscall.ENOSPC},
-		{vfs.OpSync, 0, syscall.EIO},
-		{vfs.OpTruncate, 0, syscall.ENOSPC},
-		{vfs.OpOpen, 0, syscall.EIO},
+		{vfstest.OpWrite, 0, syscall.ENOSPC},
+		{vfstest.OpWrite, 30, syscall.ENOSPC},
+		{vfstest.OpSync, 0, syscall.EIO},
+		{vfstest.OpTruncate, 0, syscall.ENOSPC},
+		{vfstest.OpOpen, 0, syscall.EIO},
 	} {
 		mem := vfs.NewMem()
-		faults := vfs.NewFaults(mem)
+		faults := vfstest.NewFaults(mem)
 		s, err := Open(Options{FS: faults, DataDir: "/d", PreAlloc: 4 << 10, TrustEmpty: true})
 		if err != nil {
 			t.Fatal(err)
@@ -97,14 +98,14 @@ func TestStore_StaysFailedAfterDiskError(t *testing.T) {
 		if err := errors.Join(s.Append(testTxn(1, 5)), s.Sync()); err != nil {
 			t.Fatal(err)
 		}
-		if c.op == vfs.OpOpen {
+		if c.op == vfstest.OpOpen {
 			if err := errors.Join(s.Roll(), s.Sync()); err != nil {
 				t.Fatal(err)
 			}
 		}
-		faults.Fail(c.op, "log.", 1, vfs.Fault{Err: c.err, Short: c.short})
+		faults.Fail(c.op, "log.", 1, vfstest.Fault{Err: c.err, Short: c.short})
 		err = s.Append(testTxn(2, 9000))
-		if c.op == vfs.OpSync {
+		if c.op == vfstest.OpSync {
 			err = s.Sync()
 		}
 		if !errors.Is(err, c.err) {
@@ -160,7 +161,7 @@ func TestAppend_RefusesInvalidTransactions(t *testing.T) {
 // With forceSync=no the log is never synced, and it is recovered as usual.
 func TestNoSync(t *testing.T) {
 	fsys := vfs.NewMem()
-	faults := vfs.NewFaults(fsys)
+	faults := vfstest.NewFaults(fsys)
 	s, err := Open(Options{FS: faults, DataDir: "/d", NoSync: true, TrustEmpty: true})
 	if err != nil {
 		t.Fatal(err)
@@ -168,7 +169,7 @@ func TestNoSync(t *testing.T) {
 	if _, err := s.Recover(new(fakeTree)); err != nil {
 		t.Fatal(err)
 	}
-	faults.Fail(vfs.OpSync, "log.", 1, vfs.Fault{Err: syscall.EIO, Forever: true})
+	faults.Fail(vfstest.OpSync, "log.", 1, vfstest.Fault{Err: syscall.EIO, Forever: true})
 	if err := errors.Join(s.Append(testTxn(1, 1)), s.Sync(), s.Roll(), s.Sync(), s.Append(testTxn(2, 1)), s.Sync(), s.Close()); err != nil {
 		t.Error(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"testing/iotest"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
@@ -129,7 +130,7 @@ func TestInstallSnapshot_IsAtomic(t *testing.T) {
 	for _, leader := range []fakeTree{{15, -1}, {30, -1}, {epoch2, -1}} {
 		for n, done := 0, false; !done; n++ {
 			disk := base.AfterKill()
-			faults := vfs.NewFaults(disk)
+			faults := vfstest.NewFaults(disk)
 			s := recoverStore(t, faults)
 			faults.HaltAfter(n)
 			done = s.InstallSnapshot(leader.snapshot()) == nil
@@ -190,13 +191,13 @@ func TestPurge_BoundsSupersededHistories(t *testing.T) {
 }
 
 func TestAppend_SurvivesALackOfDescriptors(t *testing.T) {
-	for _, op := range []vfs.Op{vfs.OpOpen, vfs.OpSyncDir} {
+	for _, op := range []vfstest.Op{vfstest.OpOpen, vfstest.OpSyncDir} {
 		disk := threeLogs(t)
-		faults := vfs.NewFaults(disk)
+		faults := vfstest.NewFaults(disk)
 		s := recoverStore(t, faults)
-		faults.Fail(op, "", 1, vfs.Fault{Err: syscall.EMFILE})
+		faults.Fail(op, "", 1, vfstest.Fault{Err: syscall.EMFILE})
 		must(t, s.Append(testTxn(31, 5)), s.Roll())
-		faults.Fail(op, "", 1, vfs.Fault{Err: syscall.EMFILE, Forever: true})
+		faults.Fail(op, "", 1, vfstest.Fault{Err: syscall.EMFILE, Forever: true})
 		must(t, s.Append(testTxn(32, 5)), s.Sync())
 		var got fakeTree
 		if _, err := recoverAndAppend(disk.AfterPowerLoss(0), &got); err != nil || got != treeAfter(32) {

@@ -13,7 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/replica"
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
@@ -199,7 +199,7 @@ func TestSuspendedPartitionsWakeAParkedConsumer(t *testing.T) {
 		}, kerr.None, 2},
 		"another leader": {func(f *fixture) { f.apply(leaderChange("t", 2, 2)) }, kerr.NotLeaderOrFollower, 0},
 		"a failed disk": {
-			func(f *fixture) { f.LogDirs().Dirs()[0].TakeOffline(vfs.ErrHalted) }, kerr.KafkaStorageError, 0,
+			func(f *fixture) { f.LogDirs().Dirs()[0].TakeOffline(vfstest.ErrHalted) }, kerr.KafkaStorageError, 0,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
@@ -39,13 +40,13 @@ func TestDoubtIsSavedAgainAfterAFailedSaveHasRemovedIt(t *testing.T) {
 	a, b := seglog.TopicPartition{Topic: "a"}, seglog.TopicPartition{Topic: "b"}
 	for name, between := range map[string]seglog.Doubts{"shorter list": {a: lost}, "no list": {}} {
 		for _, writeFails := range []bool{false, true} {
-			faults := vfs.NewFaults(vfs.OS())
+			faults := vfstest.NewFaults(vfs.OS())
 			f := newFixture(t, func(c *Config) { c.FS = faults })
 			f.saveDoubts(seglog.Doubts{a: lost, b: lost})
-			faults.Fail(vfs.OpSyncDir, "", 1, vfs.Fault{Err: syscall.EMFILE})
+			faults.Fail(vfstest.OpSyncDir, "", 1, vfstest.Fault{Err: syscall.EMFILE})
 			f.saveDoubts(between)
 			if writeFails {
-				faults.Fail(vfs.OpOpen, ".kalda_doubt.tmp", 1, vfs.Fault{Err: syscall.EMFILE})
+				faults.Fail(vfstest.OpOpen, ".kalda_doubt.tmp", 1, vfstest.Fault{Err: syscall.EMFILE})
 			}
 			f.saveDoubts(seglog.Doubts{a: lost, b: lost})
 			got, all, err := seglog.LoadDoubts(vfs.OS(), f.config.Paths[0])

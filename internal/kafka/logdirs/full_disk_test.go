@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
@@ -55,13 +56,13 @@ func TestDeletingATopicRemovesALogThatWasNotOpened(t *testing.T) {
 
 // A replica is removed, assigned again and removed again while a full disk refuses the first deletion.
 func TestSecondDeletionOfALogKeepsTheDirectoryOnline(t *testing.T) {
-	faults := vfs.NewFaults(vfs.NewMem())
+	faults := vfstest.NewFaults(vfs.NewMem())
 	f := newFixture(t, inMemory, func(c *Config) { c.FS = faults })
 	f.createTopic("t", 1000)
 	if err := f.Partition("t", 0).Log().CreateOnDisk(); err != nil {
 		t.Fatal(err)
 	}
-	faults.Fail(vfs.OpRename, "/data/t-0", 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
+	faults.Fail(vfstest.OpRename, "/data/t-0", 1, vfstest.Fault{Err: syscall.ENOSPC, Forever: true})
 	f.DeleteLog(f.Partition("t", 0))
 	f.host("t")
 	faults.Clear()

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
@@ -26,7 +27,7 @@ func TestUnreadableTransactionIndexCostsOnlyTheReplica(t *testing.T) {
 	if err := vfs.WriteFile(disk, "/one/meta.properties", nil); err != nil { // Without it, /one looks unmounted.
 		t.Fatal(err)
 	}
-	faults := vfs.NewFaults(disk)
+	faults := vfstest.NewFaults(disk)
 	if err := m.set.Close(7); err != nil || m.start(faults) != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +35,7 @@ func TestUnreadableTransactionIndexCostsOnlyTheReplica(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.set.startMove(m.partition(), m.set.dirs[1])
-	faults.Fail(vfs.OpRead, ".txnindex", 1, vfs.Fault{Err: syscall.EIO, Forever: true})
+	faults.Fail(vfstest.OpRead, ".txnindex", 1, vfstest.Fault{Err: syscall.EIO, Forever: true})
 	for done := false; !done; {
 		_, done = m.set.moves.lookup(m.partition()).advance()
 	}
@@ -50,12 +51,12 @@ func TestUnreadableTransactionIndexCostsOnlyTheReplica(t *testing.T) {
 // later.
 func TestSourceOnAFullDiskIsDeletedLater(t *testing.T) {
 	m, disk := newMoveFixture(t), vfs.NewMem()
-	faults := vfs.NewFaults(disk)
+	faults := vfstest.NewFaults(disk)
 	if err := m.start(faults); err != nil || !m.append(30) {
 		t.Fatal(err)
 	}
 	m.set.startMove(m.partition(), m.set.dirs[1])
-	faults.Fail(vfs.OpRename, "/one/t-0", 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
+	faults.Fail(vfstest.OpRename, "/one/t-0", 1, vfstest.Fault{Err: syscall.ENOSPC, Forever: true})
 	if !m.runMove() || DirOf(m.partition()) != m.set.dirs[1] || !m.append(5) {
 		t.Fatal("the move did not finish")
 	}
@@ -66,8 +67,8 @@ func TestSourceOnAFullDiskIsDeletedLater(t *testing.T) {
 		t.Error(err)
 	}
 
-	faults = vfs.NewFaults(disk.AfterKill())
-	faults.Fail(vfs.OpAny, "/two", 1, vfs.Fault{Err: syscall.EIO, Forever: true})
+	faults = vfstest.NewFaults(disk.AfterKill())
+	faults.Fail(vfstest.OpAny, "/two", 1, vfstest.Fault{Err: syscall.EIO, Forever: true})
 	if err := m.start(faults); err != nil {
 		t.Fatal(err)
 	}
@@ -80,17 +81,17 @@ func TestSourceOnAFullDiskIsDeletedLater(t *testing.T) {
 func TestMoveDoesNotLeaveAStaleSource(t *testing.T) {
 	for _, cause := range []error{syscall.ENOSPC, syscall.EIO, syscall.EACCES} {
 		m, disk := newMoveFixture(t), vfs.NewMem()
-		faults := vfs.NewFaults(disk)
+		faults := vfstest.NewFaults(disk)
 		if err := m.start(faults); err != nil || !m.append(30) {
 			t.Fatal(err)
 		}
 		m.set.startMove(m.partition(), m.set.dirs[1])
-		faults.Fail(vfs.OpRename, "/one/t-0", 1, vfs.Fault{Err: cause, Forever: true})
+		faults.Fail(vfstest.OpRename, "/one/t-0", 1, vfstest.Fault{Err: cause, Forever: true})
 		m.runMove()
 		m.append(5)
 
-		faults = vfs.NewFaults(disk.AfterKill())
-		faults.Fail(vfs.OpAny, "/two", 1, vfs.Fault{Err: syscall.EIO, Forever: true})
+		faults = vfstest.NewFaults(disk.AfterKill())
+		faults.Fail(vfstest.OpAny, "/two", 1, vfstest.Fault{Err: syscall.EIO, Forever: true})
 		if err := m.start(faults); err != nil {
 			t.Fatal(err)
 		}

@@ -10,19 +10,20 @@ import (
 
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
 // Whatever interrupts a move, and whichever directory is offline at the following starts, no start serves a
 // log that lacks acknowledged records. A start with both directories serves all records.
 func TestNoStartServesAStaleFolder(t *testing.T) {
-	broken := vfs.Fault{Err: syscall.EIO, Forever: true}
-	causes := map[string]func(f *vfs.Faults, n int){
-		"power cut":         func(f *vfs.Faults, n int) { f.HaltAfter(n) },
-		"source fails":      func(f *vfs.Faults, n int) { f.Fail(vfs.OpAny, "/one", n, broken) },
-		"destination fails": func(f *vfs.Faults, n int) { f.Fail(vfs.OpAny, "/two", n, broken) },
-		"renames are refused": func(f *vfs.Faults, n int) {
-			f.Fail(vfs.OpRename, "/t-0", n, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
+	broken := vfstest.Fault{Err: syscall.EIO, Forever: true}
+	causes := map[string]func(f *vfstest.Faults, n int){
+		"power cut":         func(f *vfstest.Faults, n int) { f.HaltAfter(n) },
+		"source fails":      func(f *vfstest.Faults, n int) { f.Fail(vfstest.OpAny, "/one", n, broken) },
+		"destination fails": func(f *vfstest.Faults, n int) { f.Fail(vfstest.OpAny, "/two", n, broken) },
+		"renames are refused": func(f *vfstest.Faults, n int) {
+			f.Fail(vfstest.OpRename, "/t-0", n, vfstest.Fault{Err: syscall.ENOSPC, Forever: true})
 		},
 	}
 	for name, cause := range causes {
@@ -31,7 +32,7 @@ func TestNoStartServesAStaleFolder(t *testing.T) {
 				for n, undisturbed := 1, false; !undisturbed; n++ {
 					m, disk := newMoveFixture(t), vfs.NewMem()
 					m.configs = []string{"flush.messages=1"}
-					faults := vfs.NewFaults(disk)
+					faults := vfstest.NewFaults(disk)
 					if err := m.start(faults); err != nil || !m.append(3) {
 						t.Fatal(err)
 					}
@@ -60,9 +61,9 @@ func (m *moveFixture) restartWithout(disk *vfs.Mem, offline []string, seed uint6
 		c.TopicID, c.Directories = topicID("t"), slices.Clone(moveDirIDs[:1])
 		m.commit(c)
 		disk = disk.AfterPowerLoss(seed)
-		faults := vfs.NewFaults(disk)
+		faults := vfstest.NewFaults(disk)
 		if dir != "" {
-			faults.Fail(vfs.OpAny, dir, 1, vfs.Fault{Err: syscall.EIO, Forever: true})
+			faults.Fail(vfstest.OpAny, dir, 1, vfstest.Fault{Err: syscall.EIO, Forever: true})
 		}
 		if err := m.start(faults); err != nil {
 			return err

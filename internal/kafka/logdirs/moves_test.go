@@ -17,6 +17,7 @@ import (
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
@@ -192,7 +193,7 @@ func TestKilledWhileMoving(t *testing.T) {
 func killWhileMoving(t *testing.T, keepsAll bool, kill func(*vfs.Mem) *vfs.Mem) {
 	for n := 0; ; n++ {
 		m, disk := newMoveFixture(t), vfs.NewMem()
-		f := vfs.NewFaults(disk)
+		f := vfstest.NewFaults(disk)
 		f.HaltAfter(n)
 		err := m.start(f)
 		began, done, synced := false, false, batch.Offset(0)
@@ -252,13 +253,13 @@ func TestDeletedWhileMoving(t *testing.T) {
 
 // Producers keep retrying while a disk is full. The error is logged once a minute.
 func TestFullDiskIsLoggedOnceAMinute(t *testing.T) {
-	m, f := newMoveFixture(t), vfs.NewFaults(vfs.NewMem())
+	m, f := newMoveFixture(t), vfstest.NewFaults(vfs.NewMem())
 	if err := m.start(f); err != nil || !m.append(3) {
 		t.Fatal(err)
 	}
 	var logged strings.Builder
 	m.set.log = slog.New(slog.NewTextHandler(&logged, nil))
-	f.Fail(vfs.OpWrite, "/one/t-0/", 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
+	f.Fail(vfstest.OpWrite, "/one/t-0/", 1, vfstest.Fault{Err: syscall.ENOSPC, Forever: true})
 	for minute := range 3 {
 		for range 20 {
 			if m.append(1) {
@@ -303,14 +304,14 @@ func TestMoveReadyBeforeRegistration(t *testing.T) {
 
 func TestMoveWaitsForSpace(t *testing.T) {
 	m, disk := newMoveFixture(t), vfs.NewMem()
-	f := vfs.NewFaults(disk)
+	f := vfstest.NewFaults(disk)
 	if err := m.start(f); err != nil || !m.append(30) {
 		t.Fatal(err)
 	}
 	if code := m.set.startMove(m.partition(), m.set.dirs[1]); code != kerr.None {
 		t.Fatal(code)
 	}
-	f.Fail(vfs.OpWrite, "-future/", 3, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
+	f.Fail(vfstest.OpWrite, "-future/", 3, vfstest.Fault{Err: syscall.ENOSPC, Forever: true})
 	if m.runMove() || m.set.moves.lookup(m.partition()) == nil || m.set.dirs[1].Failed() || !m.append(10) {
 		t.Fatal("a full directory should hold up the move, and nothing else")
 	}
@@ -326,12 +327,12 @@ func TestMoveWaitsForSpace(t *testing.T) {
 // A failure of the destination ends the move, and the log stays in the source directory.
 func TestMoveToAFailingDirectory(t *testing.T) {
 	m, disk := newMoveFixture(t), vfs.NewMem()
-	f := vfs.NewFaults(disk)
+	f := vfstest.NewFaults(disk)
 	if err := m.start(f); err != nil || !m.append(30) {
 		t.Fatal(err)
 	}
 	m.set.startMove(m.partition(), m.set.dirs[1])
-	f.Fail(vfs.OpWrite, "-future/", 3, vfs.Fault{Err: syscall.EIO, Forever: true})
+	f.Fail(vfstest.OpWrite, "-future/", 3, vfstest.Fault{Err: syscall.EIO, Forever: true})
 	if !m.runMove() || !m.set.dirs[1].Failed() || DirOf(m.partition()) != m.set.dirs[0] || !m.append(10) {
 		t.Fatal("the directory should be offline, and the log where it was")
 	}
@@ -384,8 +385,8 @@ func TestSourceFailsAfterAMoveWasReported(t *testing.T) {
 			}
 
 			disk = disk.AfterKill()
-			faults := vfs.NewFaults(disk)
-			faults.Fail(vfs.OpAny, "/one", 1, vfs.Fault{Err: syscall.EIO, Forever: true})
+			faults := vfstest.NewFaults(disk)
+			faults.Fail(vfstest.OpAny, "/one", 1, vfstest.Fault{Err: syscall.EIO, Forever: true})
 			if err := m.start(faults); err != nil {
 				t.Fatal(err)
 			}
@@ -458,8 +459,8 @@ func TestResumedMoveKeepsDeletedKeysDeleted(t *testing.T) {
 	m.set.Checkpoint()
 
 	disk = disk.AfterKill()
-	faults := vfs.NewFaults(disk)
-	faults.Fail(vfs.OpAny, "/two", 1, vfs.Fault{Err: syscall.EIO, Forever: true})
+	faults := vfstest.NewFaults(disk)
+	faults.Fail(vfstest.OpAny, "/two", 1, vfstest.Fault{Err: syscall.EIO, Forever: true})
 	start(faults)
 	m.partition().SetConfig(smallSegments(t, 600, "cleanup.policy=compact", "min.cleanable.dirty.ratio=0"))
 	appendAndRoll("-")
@@ -493,7 +494,7 @@ func TestKilledWhileCompacting(t *testing.T) {
 	}
 	for n := 0; ; n++ {
 		m, disk := newMoveFixture(t), vfs.NewMem()
-		f := vfs.NewFaults(disk)
+		f := vfstest.NewFaults(disk)
 		if err := m.start(f); err != nil {
 			t.Fatal(err)
 		}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 // withoutRemoveAll is a file system on which only single files and empty folders can be removed.
@@ -25,12 +26,12 @@ func TestDeletedFolderIsRemovedFileByFile(t *testing.T) {
 
 func TestOnlyAFailingDeviceMakesARemovalTakeTheDirectoryOffline(t *testing.T) {
 	for cause, want := range map[error]bool{syscall.EACCES: false, syscall.EBUSY: false, syscall.EIO: true} {
-		m, disk := newMoveFixture(t), vfs.NewFaults(vfs.NewMem())
+		m, disk := newMoveFixture(t), vfstest.NewFaults(vfs.NewMem())
 		if err := m.start(disk); err != nil || !m.append(30) {
 			t.Fatal(err)
 		}
 		m.set.DeleteLog(m.partition())
-		disk.Fail(vfs.OpRemove, "-delete", 1, vfs.Fault{Err: cause, Forever: true})
+		disk.Fail(vfstest.OpRemove, "-delete", 1, vfstest.Fault{Err: cause, Forever: true})
 		m.remainingFolders(disk)
 		disk.Clear()
 		left := m.remainingFolders(disk)

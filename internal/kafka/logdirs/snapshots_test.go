@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/disk/seglog"
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/platform"
 )
@@ -34,7 +34,7 @@ func TestACrowdedCheckpointWritesSnapshotsOnlyToSaveLongReplays(t *testing.T) {
 
 func TestFailedSnapshotIsRetriedWithoutAnotherAppend(t *testing.T) {
 	f, faults := startTwoDirs(t)
-	faults.Fail(vfs.OpAny, "t-0/00000000000000000001.snapshot", 1, vfs.Fault{Err: platform.ErrNoSpace})
+	faults.Fail(vfstest.OpAny, "t-0/00000000000000000001.snapshot", 1, vfstest.Fault{Err: platform.ErrNoSpace})
 	for _, want := range []bool{false, true} {
 		if f.Checkpoint(); hasCurrentSnapshot(f.Partition("t", 0)) != want {
 			t.Fatalf("has a snapshot: %v, want %v", !want, want)

@@ -8,14 +8,15 @@ import (
 
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
 // startTwoDirs hosts the topic "other" in /one and the topic "t" in /two.
-func startTwoDirs(t *testing.T, configs ...string) (*fixture, *vfs.Faults) {
-	faults := vfs.NewFaults(vfs.NewMem())
+func startTwoDirs(t *testing.T, configs ...string) (*fixture, *vfstest.Faults) {
+	faults := vfstest.NewFaults(vfs.NewMem())
 	f := newFixture(t, inMemory, func(c *Config) { c.FS, c.Paths = faults, []string{"/one", "/two"} })
 	f.createTopic("other", 1000)
 	f.createTopic("t", 1000, configs...)
@@ -40,7 +41,7 @@ func TestHungDirectoryDoesNotStopTheTasksOfAnother(t *testing.T) {
 		defer close(release)
 		f.Start()
 		time.Sleep(1500 * time.Millisecond)
-		faults.Fail(vfs.OpSync, "/one/", 1, vfs.Fault{Until: release, Forever: true})
+		faults.Fail(vfstest.OpSync, "/one/", 1, vfstest.Fault{Until: release, Forever: true})
 		f.appendOne("other")
 		time.Sleep(40 * time.Second)
 		if err := f.Health(); err == nil || err.Error() != "log directory /one is stalled" {
@@ -74,7 +75,7 @@ func TestRetentionFollowsAMovedLog(t *testing.T) {
 		f.Start()
 		f.Move(seglog.TopicPartition{Topic: "t"}, "/one")
 		time.Sleep(10 * time.Second)
-		f.dirs[1].TakeOffline(vfs.ErrHalted)
+		f.dirs[1].TakeOffline(vfstest.ErrHalted)
 		time.Sleep(time.Minute)
 		if p := f.Partition("t", 0); DirOf(p).path != "/one" || p.LogStart() != 1 {
 			t.Errorf("the log is in %s and starts at %d", DirOf(p).path, p.LogStart())
@@ -91,7 +92,7 @@ func TestRetentionOfAPartitionDoesNotRunTwiceAtOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
-		faults.Fail(vfs.OpSync, ".snapshot", 1, vfs.Fault{Until: release})
+		faults.Fail(vfstest.OpSync, ".snapshot", 1, vfstest.Fault{Until: release})
 		go f.ApplyRetention()
 		synctest.Wait()
 		if f.ApplyRetention(); p.LogStart() != 0 {
@@ -108,9 +109,9 @@ func TestTasksLeaveAnOfflineDirectoryAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, faults := startTwoDirs(t, "retention.ms=1")
 		f.Start()
-		f.dirs[1].TakeOffline(vfs.ErrHalted)
+		f.dirs[1].TakeOffline(vfstest.ErrHalted)
 		synctest.Wait()
-		faults.Fail(vfs.OpAny, "/two", 1, vfs.Fault{Err: vfs.ErrHalted, Forever: true})
+		faults.Fail(vfstest.OpAny, "/two", 1, vfstest.Fault{Err: vfstest.ErrHalted, Forever: true})
 		if time.Sleep(time.Minute); len(faults.Hits()) > 0 {
 			t.Errorf("operations in the offline directory: %v", faults.Hits())
 		}
@@ -142,7 +143,7 @@ func TestSpaceIsFreedWhileOtherWorkWaitsForTheDisk(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				faults, release := vfs.NewFaults(vfs.NewMem()), make(chan struct{})
+				faults, release := vfstest.NewFaults(vfs.NewMem()), make(chan struct{})
 				defer close(release)
 				f := newFixture(t, inMemory, func(c *Config) {
 					c.FS, c.Paths, c.RecoveryCheckpointInterval = faults, []string{"/one"}, 5*time.Second
@@ -152,7 +153,7 @@ func TestSpaceIsFreedWhileOtherWorkWaitsForTheDisk(t *testing.T) {
 				f.createTopic("b", 1000, "retention.ms=1", "file.delete.delay.ms=0")
 				f.appendOne("a")
 				f.appendOne("b")
-				faults.Fail(vfs.OpSync, slow.path, 1, vfs.Fault{Until: release})
+				faults.Fail(vfstest.OpSync, slow.path, 1, vfstest.Fault{Until: release})
 				f.Start()
 				time.Sleep(7 * time.Second)
 				if start := f.Partition("b", 0).LogStart(); start != 1 {

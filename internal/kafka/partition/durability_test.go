@@ -8,6 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
@@ -15,14 +16,14 @@ import (
 // it creates the journal's marker.
 func TestDeleteRecordsBetweenASyncAndItsCallback(t *testing.T) {
 	state := &meta.Partition{Leader: 1, LeaderEpoch: 1, Replicas: []meta.NodeID{1}, ISR: []meta.NodeID{1}}
-	faults := vfs.NewFaults(vfs.NewMem())
+	faults := vfstest.NewFaults(vfs.NewMem())
 	p := openWithoutRole(t, state, faults, 1)
 	log := p.Log()
 	must(t, log.AppendWithoutFlush(0, twoRecordBatch(0, 0))) // as after a kill: above the recovery point
 	reached, resume := make(chan struct{}), make(chan struct{})
 	defer close(resume)
 	var once atomic.Bool
-	faults.Watch(func(_ int, _ vfs.Op, name string) {
+	faults.Watch(func(_ int, _ vfstest.Op, name string) {
 		if strings.Contains(name, ".journal-") && once.CompareAndSwap(false, true) {
 			close(reached)
 			<-resume

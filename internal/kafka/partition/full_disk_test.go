@@ -9,6 +9,7 @@ import (
 
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
@@ -16,7 +17,7 @@ import (
 func TestRetentionOnAFullDiskKeepsProducersThroughACrash(t *testing.T) {
 	for ops, done := 0, false; !done; ops++ {
 		h := &randomHistory{rnd: rand.New(rand.NewPCG(1, 0)), disk: vfs.NewMem(), epochStarts: map[batch.Epoch]batch.Offset{}}
-		faults := vfs.NewFaults(h.disk)
+		faults := vfstest.NewFaults(h.disk)
 		var err error
 		h.process, err = startProcess(faults, io.Discard)
 		must(t, err)
@@ -48,7 +49,7 @@ func TestRetentionWithoutAReserveRevivesNoTransaction(t *testing.T) {
 		for ops, done := 0, false; !done; ops++ {
 			h := &randomHistory{rnd: rand.New(rand.NewPCG(seed, 0)), disk: vfs.NewMem()}
 			h.epochStarts = map[batch.Epoch]batch.Offset{}
-			faults := vfs.NewFaults(h.disk)
+			faults := vfstest.NewFaults(h.disk)
 			var err error
 			h.process, err = startProcess(faults, io.Discard)
 			must(t, err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
@@ -42,7 +43,7 @@ func duringEachSearchReadAfter(
 		blocked = false
 		t.Run(fmt.Sprint("read", nth), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				faults := vfs.NewFaults(vfs.NewMem())
+				faults := vfstest.NewFaults(vfs.NewMem())
 				p := openWithoutRole(t, ledBy(1, 0), faults, math.MaxInt64)
 				p.SetRole(ledBy(1, 0), true)
 				produceUpTo(t, p, searchedLogEnd)
@@ -50,7 +51,7 @@ func duringEachSearchReadAfter(
 				synctest.Wait()
 				resume, result := make(chan struct{}), make(chan AppendResult, 1)
 				defer close(resume)
-				faults.Fail(vfs.OpRead, ".log", nth, vfs.Fault{Until: resume})
+				faults.Fail(vfstest.OpRead, ".log", nth, vfstest.Fault{Until: resume})
 				go func() { result <- produce(p, retriedOffset) }()
 				synctest.Wait()
 				if blocked = len(result) == 0; !blocked {
@@ -133,12 +134,12 @@ func TestLateRetry_CompactionDuringTheSearch(t *testing.T) {
 
 func TestLateRetry_WaitsForTheSyncOfItsOriginal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		faults := vfs.NewFaults(vfs.NewMem())
+		faults := vfstest.NewFaults(vfs.NewMem())
 		p := openWithoutRole(t, ledBy(1, 0), faults, 1)
 		p.SetRole(ledBy(1, 0), true)
 		produceUpTo(t, p, 16) // The sync is left to the follower's fetch.
 		resume := make(chan struct{})
-		faults.Fail(vfs.OpSync, "", 1, vfs.Fault{Until: resume, Forever: true})
+		faults.Fail(vfstest.OpSync, "", 1, vfstest.Fault{Until: resume, Forever: true})
 		followerFetchesAt(p, 16)
 		synctest.Wait()
 		a := produce(p, 0)

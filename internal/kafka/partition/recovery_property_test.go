@@ -17,6 +17,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/reserve"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
@@ -147,10 +148,10 @@ func (h *randomHistory) logf(format string, args ...any) { fmt.Fprintf(&h.trace,
 // runUntilCrash starts a process, ends it in a random way, and checks a start on a copy of its disk. The
 // check would finish the work that a start defers, so the next process gets the original disk.
 func (h *randomHistory) runUntilCrash() error {
-	faults := vfs.NewFaults(h.disk)
+	faults := vfstest.NewFaults(h.disk)
 	faults.HaltAfter(h.rnd.IntN([]int{15, 60, 300}[h.rnd.IntN(3)]))
 	err := h.play(faults)
-	if err != nil && !errors.Is(err, vfs.ErrHalted) {
+	if err != nil && !errors.Is(err, vfstest.ErrHalted) {
 		return err
 	}
 	powerLoss := h.rnd.IntN(2) == 0

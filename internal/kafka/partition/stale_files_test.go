@@ -10,6 +10,7 @@ import (
 
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
@@ -150,10 +151,10 @@ func TestRetentionKeepsTheProducersOfWhatItDeletes(t *testing.T) {
 }
 
 func TestRetentionFreesAFullDisk(t *testing.T) {
-	faults := vfs.NewFaults(vfs.NewMem())
+	faults := vfstest.NewFaults(vfs.NewMem())
 	p := killedAfterCommit(t, faults)
 	must(t, p.Log().Roll(1))
-	faults.Fail(vfs.OpWrite, "", 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
+	faults.Fail(vfstest.OpWrite, "", 1, vfstest.Fault{Err: syscall.ENOSPC, Forever: true})
 	must(t, p.retainBytes(0))
 	faults.Clear()
 	if p = mustStart(t, faults); p.Log().FirstSegmentBase() != 2 {
@@ -210,7 +211,7 @@ func TestRepairCorrectsTheTransactionIndexOverAnyCrash(t *testing.T) {
 		must(t, mustStart(t, disk).Log().Append(1, log[0]))
 		garbage := make([]byte, len(log[1]))
 		overwrite(t, disk, len(log[0]), slices.Concat(garbage, log[2], log[3]))
-		faults := vfs.NewFaults(disk)
+		faults := vfstest.NewFaults(disk)
 		p := mustStart(t, faults)
 		must(t, p.LoadProducers())
 		p.snapshotProducers(p.Log(), false)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
@@ -73,7 +74,7 @@ func TestKillWhileSegmentsAreReplacedIsNoLoss(t *testing.T) {
 	}
 	for ops, done := 0, false; !done; ops++ {
 		mem := vfs.NewMem()
-		disk := vfs.NewFaults(mem)
+		disk := vfstest.NewFaults(mem)
 		d, l := open(disk)
 		must(errors.Join(appendAt(l, 0), l.Roll(0), appendAt(l, 1), l.Flush(), d.Checkpoint(1<<40)))
 		disk.HaltAfter(ops)

@@ -6,13 +6,14 @@ import (
 
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 // A process that is killed can leave the name of a new log directory unsynced.
 func TestLogDirectorySurvivesPowerLossAfterKilledCreation(t *testing.T) {
 	for n, finished := 0, false; !finished; n++ {
 		disk := vfs.NewMem()
-		faults := vfs.NewFaults(disk)
+		faults := vfstest.NewFaults(disk)
 		faults.HaltAfter(n)
 		finished = MakeDirectory(faults, "/kafka/data") == nil
 

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kalda/kalda/internal/core/balance"
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/security/certs/certtest"
 )
 
@@ -248,7 +248,7 @@ func TestTheBalancerPlansAgainIfADestinationFails(t *testing.T) {
 	for name, fail := range map[string]func(*Node){
 		"broker": (*Node).Kill,
 		"directory": func(n *Node) {
-			n.Faults().Fail(vfs.OpWrite, "/one/t-0", 1, vfs.Fault{Err: syscall.EIO, Forever: true})
+			n.Faults().Fail(vfstest.OpWrite, "/one/t-0", 1, vfstest.Fault{Err: syscall.EIO, Forever: true})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/clock"
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 // stallMetadata keeps a broker from applying metadata until resume is closed. It still answers reads.
@@ -29,7 +29,7 @@ func (c *Cluster) stallMetadata(broker int32, resume chan struct{}) {
 	}()
 	c.Produce("old", 0, "x")
 	time.Sleep(20 * time.Second) // A checkpoint that waited for this log's mutex would stop the virtual clock.
-	c.Node(broker).Faults().Fail(vfs.OpRename, "/old-", 1, vfs.Fault{Until: turns, Forever: true})
+	c.Node(broker).Faults().Fail(vfstest.OpRename, "/old-", 1, vfstest.Fault{Until: turns, Forever: true})
 	_, err := c.Node(5).Request(c.t.Context(), &kmsg.DeleteTopicsRequest{
 		TimeoutMillis: 5000, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: new("old")}},
 	})

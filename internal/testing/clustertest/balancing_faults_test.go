@@ -19,7 +19,7 @@ import (
 
 	"github.com/kalda/kalda/internal/balancer"
 	"github.com/kalda/kalda/internal/core/balance"
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 func slowDrainOf(id int32) balance.Config {
@@ -74,7 +74,7 @@ func TestAMoveIsPlannedAgainIfTheDestinationsDirectoryFails(t *testing.T) {
 		c.Start()
 		c.CreateTopicOn("other", []int32{4})
 		c.leaveMoveInFlight()
-		c.Node(2).Faults().Fail(vfs.OpWrite, "/one/t-0", 1, vfs.Fault{Err: syscall.EIO, Forever: true})
+		c.Node(2).Faults().Fail(vfstest.OpWrite, "/one/t-0", 1, vfstest.Fault{Err: syscall.EIO, Forever: true})
 		time.Sleep(20 * time.Second)
 		c.startBalancing("decommission 3 --no-unregister --down-timeout 5").wantExit(0, "Cancelled the move of t-0")
 		if n := len(c.Records("t", 0)); n != 300 {

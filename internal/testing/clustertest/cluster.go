@@ -12,6 +12,7 @@ import (
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/kafka/storage"
 	"github.com/kalda/kalda/internal/objectstore/storetest"
 	"github.com/kalda/kalda/internal/transport/memnet"
@@ -176,7 +177,7 @@ func (c *Cluster) PowerOffMidWrite(seed uint64, operations int, nodes ...*Node) 
 	defer reached()
 	p, crashed := nodes[0].process, make(chan *vfs.Mem, 1)
 	disk := nodes[0].Disk
-	p.disk.Watch(func(int, vfs.Op, string) {
+	p.disk.Watch(func(int, vfstest.Op, string) {
 		operations--
 		if operations == -1 {
 			p.host.PowerOff()

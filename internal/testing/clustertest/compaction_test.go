@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
@@ -298,7 +298,7 @@ func TestCompactionDuringASlowFetchShowsNoAbortedRecord(t *testing.T) {
 			c.must(producer.EndTransaction(t.Context(), i != 1))
 		}
 		slow := make(chan struct{})
-		c.Node(1).Faults().Fail(vfs.OpRead, firstSegment, 1, vfs.Fault{Until: slow})
+		c.Node(1).Faults().Fail(vfstest.OpRead, firstSegment, 1, vfstest.Fault{Until: slow})
 		time.AfterFunc(9*time.Second, func() { close(slow) })
 		got := fetchCommittedOnce(t, c.Node(1), 0, 1<<20)
 		if got.ErrorCode != 0 || bytes.Contains(got.RecordBatches, []byte("aborted")) && len(got.AbortedTransactions) == 0 {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
@@ -50,7 +50,7 @@ func runOnControlPlanes(t *testing.T, planes []string, test func(*testing.T, *Cl
 // for the repair.
 func damageFollower(t *testing.T, c *Cluster) {
 	t.Helper()
-	c.Node(3).Faults().Fail(vfs.OpWrite, firstSegment, 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
+	c.Node(3).Faults().Fail(vfstest.OpWrite, firstSegment, 1, vfstest.Fault{Err: syscall.ENOSPC, Forever: true})
 	editSegment(t, c.Node(3), firstSegment, corruptText("second"))
 	c.AwaitISR("t", 0, 2)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 // produceDaysOld writes one batch to t for each age. A segment spans 7 days, which is also the default retention.
@@ -127,7 +127,7 @@ func TestDamage_RetentionDeletesAnUnreadableSegment(t *testing.T) {
 		c.CreateTopicOn("t", []int32{1}, "retention.ms=-1")
 		produceDaysOld(c, 20, 20, 20, 10, 0)
 		time.Sleep(3 * time.Minute)
-		c.Node(1).Faults().Fail(vfs.OpRead, firstSegment, 1, vfs.Fault{Err: syscall.EIO, Forever: true})
+		c.Node(1).Faults().Fail(vfstest.OpRead, firstSegment, 1, vfstest.Fault{Err: syscall.EIO, Forever: true})
 		applyDefaultRetention(c)
 		wantLogStart(t, c, 4)
 	})

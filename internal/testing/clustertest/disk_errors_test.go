@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
@@ -53,7 +54,7 @@ func TestDiskError_UnreadableSectorCostsOnlyItsReplica(t *testing.T) {
 		idleTopic(c)
 		c.CreateTopicOn("other", []int32{3})
 		follower := c.Node(3)
-		follower.Faults().Fail(vfs.OpRead, firstSegmentOfT, 1, vfs.Fault{Err: syscall.EIO, Forever: true})
+		follower.Faults().Fail(vfstest.OpRead, firstSegmentOfT, 1, vfstest.Fault{Err: syscall.EIO, Forever: true})
 		awaitLogged(c, follower, logReplaced)
 		follower.Faults().ClearRules()
 		c.Produce("other", 0, "x")
@@ -71,7 +72,7 @@ func TestDiskError_LogStaysWithoutABetterCopyOrALastingError(t *testing.T) {
 				idleTopic(c)
 				replicas := []*Node{c.Node(2), c.Node(3)}
 				for _, n := range replicas {
-					n.Faults().Fail(vfs.OpRead, firstSegmentOfT, 1, vfs.Fault{Err: syscall.EIO, Forever: lasting})
+					n.Faults().Fail(vfstest.OpRead, firstSegmentOfT, 1, vfstest.Fault{Err: syscall.EIO, Forever: lasting})
 				}
 				time.Sleep(time.Minute) // for the scrub
 				for _, n := range replicas {
@@ -93,7 +94,7 @@ func TestDiskError_SyncIsRetriedAfterALackOfDescriptors(t *testing.T) {
 		c.Produce("t", 0, "a")
 		time.Sleep(2 * time.Second) // The next record rolls the log, so the folder must be synced.
 		faults := c.Node(2).Faults()
-		faults.Fail(vfs.OpSyncDir, "t-0", 1, vfs.Fault{Err: syscall.EMFILE, Forever: true})
+		faults.Fail(vfstest.OpSyncDir, "t-0", 1, vfstest.Fault{Err: syscall.EMFILE, Forever: true})
 		time.AfterFunc(time.Second, faults.ClearRules)
 		c.Produce("t", 0, "b")
 		if len(faults.Hits()) == 0 {
@@ -109,7 +110,7 @@ func TestDiskError_NodeWithoutAUsableDirectoryExits(t *testing.T) {
 	t.Parallel()
 	runInAllModes(t, func(t *testing.T, c *Cluster) {
 		idleTopic(c)
-		c.Node(3).Faults().Fail(vfs.OpSync, firstSegmentOfT, 1, vfs.Fault{Err: syscall.EIO})
+		c.Node(3).Faults().Fail(vfstest.OpSync, firstSegmentOfT, 1, vfstest.Fault{Err: syscall.EIO})
 		c.Produce("t", 0, "b")
 		awaitExitAfterEIO(t, c.Node(3))
 		c.Start()
@@ -134,9 +135,9 @@ func TestDiskError_UnreadableEpochFileOnTheLeader(t *testing.T) {
 
 func startWithBadSector(c *Cluster, n *Node, path string) {
 	armed := make(chan struct{})
-	n.CrashAt = func(vfs.Op, string) Crash { <-armed; return NoCrash }
+	n.CrashAt = func(vfstest.Op, string) Crash { <-armed; return NoCrash }
 	n.Launch()
-	n.Faults().Fail(vfs.OpRead, path, 1, vfs.Fault{Err: syscall.EIO, Forever: true})
+	n.Faults().Fail(vfstest.OpRead, path, 1, vfstest.Fault{Err: syscall.EIO, Forever: true})
 	close(armed)
 	c.must(n.AwaitStarted())
 	n.CrashAt = nil

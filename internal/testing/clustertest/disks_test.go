@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 const firstSegment = "/data/t-0/00000000000000000000.log"
@@ -166,7 +167,7 @@ func TestDisk_FullOrFailedLeaderHandsOver(t *testing.T) {
 		t.Run(errno.Error(), func(t *testing.T) {
 			Run(t, Config{Combined: 3}, func(t *testing.T, c *Cluster) {
 				values, n := append(fillReplicas(c), "during"), c.Node(1)
-				n.Faults().Fail(vfs.OpWrite, firstSegment, 1, vfs.Fault{Err: errno, Forever: true})
+				n.Faults().Fail(vfstest.OpWrite, firstSegment, 1, vfstest.Fault{Err: errno, Forever: true})
 				c.Produce("t", 0, "during")
 				if time.Sleep(time.Minute); c.Leader("t", 0) == n {
 					t.Fatal("the node still leads")
@@ -205,7 +206,7 @@ func TestDisk_FailedReadIsRetriable(t *testing.T) {
 			req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 			p.PartitionMaxBytes = 1 << 20
 			req.Topics = []kmsg.FetchRequestTopic{{TopicID: idOfTopic(t, n, "t"), Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-			n.Faults().Fail(vfs.OpRead, firstSegment, nth, vfs.Fault{Err: syscall.EIO})
+			n.Faults().Fail(vfstest.OpRead, firstSegment, nth, vfstest.Fault{Err: syscall.EIO})
 			resp, err := req.RequestWith(t.Context(), n)
 			if n.Faults().Clear(); err != nil {
 				t.Fatal(err)
@@ -242,7 +243,7 @@ func TestDisk_TopicCreatedOnAFailedDiskDoesNotPreventAStart(t *testing.T) {
 		c.Produce("t", 0, "a")
 		c.Node(3).Stop()
 		n := c.Node(2)
-		n.Faults().Fail(vfs.OpMkdir, "new-0", 1, vfs.Fault{Err: syscall.EIO, Forever: true})
+		n.Faults().Fail(vfstest.OpMkdir, "new-0", 1, vfstest.Fault{Err: syscall.EIO, Forever: true})
 		c.CreateTopicOn("new", []int32{2, 3})
 		awaitExitAfterEIO(t, n)
 		c.Start(n, c.Node(3))

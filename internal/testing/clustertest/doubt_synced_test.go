@@ -9,6 +9,7 @@ import (
 
 	"github.com/kalda/kalda/internal/disk/journal"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
@@ -54,7 +55,7 @@ func addUncommittedTails(t *testing.T, c *Cluster) *Node {
 func powerLossBefore(n *Node, file string, run func()) (after *vfs.Mem) {
 	var once sync.Once
 	disk := n.Disk
-	n.Faults().Watch(func(_ int, _ vfs.Op, name string) {
+	n.Faults().Watch(func(_ int, _ vfstest.Op, name string) {
 		if strings.Contains(name, file) {
 			once.Do(func() { after = disk.AfterPowerLoss(0) })
 		}
@@ -113,7 +114,7 @@ func TestCatchUp_SyncedLeaderRemembersALossWhenItRetriesToOpenItsLog(t *testing.
 		// The first segment now ends before the second begins, without any invalid bytes.
 		c.must(vfs.WriteFile(last.Disk, "/data/t-0/00000000000000000005.log", nil))
 		last.Launch()
-		last.Faults().Fail(vfs.OpRename, "t-0/", 1, vfs.Fault{Err: syscall.ENOSPC})
+		last.Faults().Fail(vfstest.OpRename, "t-0/", 1, vfstest.Fault{Err: syscall.ENOSPC})
 		c.must(last.AwaitStarted())
 		c.Start()
 		awaitLogged(c, last, "partition waits for an operator")

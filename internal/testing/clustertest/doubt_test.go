@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
@@ -107,7 +108,7 @@ func TestDoubt_BriefLackOfDescriptorsDoesNotMakeALeaderWait(t *testing.T) {
 				c.AwaitISR("t", 0, 2)
 				n.Stop()
 				n.Launch()
-				n.Faults().Fail(vfs.OpOpen, "t-0/partition.metadata", nth, vfs.Fault{Err: syscall.EMFILE})
+				n.Faults().Fail(vfstest.OpOpen, "t-0/partition.metadata", nth, vfstest.Fault{Err: syscall.EMFILE})
 				c.must(n.AwaitStarted())
 				wantValues(t, c.Consume("t", 0), "a")
 			})

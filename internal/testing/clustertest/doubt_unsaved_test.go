@@ -6,12 +6,13 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 // launchWithoutRoomForDoubts starts a node that cannot open its file of doubts from the nth time on.
 func launchWithoutRoomForDoubts(c *Cluster, n *Node, nth int) {
 	n.Launch()
-	n.Faults().Fail(vfs.OpOpen, ".kalda_doubt", nth, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
+	n.Faults().Fail(vfstest.OpOpen, ".kalda_doubt", nth, vfstest.Fault{Err: syscall.ENOSPC, Forever: true})
 	c.must(n.AwaitStarted())
 	time.Sleep(20 * time.Second)
 }
@@ -80,7 +81,7 @@ func TestMove_PromotionOfAnAbandonedFutureLogIsRetried(t *testing.T) {
 		restartBrokersWith(c, syncEveryRecord)
 		n := leaveOnlyAShortFutureLog(c)
 		n.Launch()
-		n.Faults().Fail(vfs.OpRename, "t-0", 1, vfs.Fault{Err: syscall.ENOSPC})
+		n.Faults().Fail(vfstest.OpRename, "t-0", 1, vfstest.Fault{Err: syscall.ENOSPC})
 		c.must(n.AwaitStarted())
 		c.Start()
 		wantLog(t, c, "a", "b")

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
@@ -17,7 +18,7 @@ var syncedBrokers = Config{Controllers: 1, Brokers: 2, Properties: []string{"kal
 func stallSyncs(t *testing.T, n *Node) (resume func()) {
 	stalled, resume := context.WithCancel(t.Context())
 	for _, file := range []string{".kalda_journal", "/t-0/"} {
-		n.Faults().Fail(vfs.OpSync, file, 1, vfs.Fault{Until: stalled.Done(), Forever: true})
+		n.Faults().Fail(vfstest.OpSync, file, 1, vfstest.Fault{Until: stalled.Done(), Forever: true})
 	}
 	return resume
 }
@@ -66,7 +67,7 @@ func TestDurability_FailedSyncIsNotAcknowledged(t *testing.T) {
 			c.CreateTopicOn("t", []int32{2, 3})
 			c.Produce("t", 0, "a")
 			for _, file := range []string{".kalda_journal", firstSegment} {
-				c.Node(2).Faults().Fail(vfs.OpSync, file, 1, vfs.Fault{Err: syscall.EIO})
+				c.Node(2).Faults().Fail(vfstest.OpSync, file, 1, vfstest.Fault{Err: syscall.EIO})
 			}
 			if code := produceOnce(t, c.Node(2), acks, "b"); code != kerr.KafkaStorageError {
 				t.Errorf("acks=%d got %v", acks, code)
@@ -109,7 +110,7 @@ func TestDurability_DeleteRecordsIsRetriedUntilARestartedLeaderHasSynced(t *test
 		stalled, resume := context.WithCancel(t.Context())
 		defer resume()
 		// The first sync of the segment is part of the journal's replay.
-		n.Faults().Fail(vfs.OpSync, firstSegment, 2, vfs.Fault{Until: stalled.Done()})
+		n.Faults().Fail(vfstest.OpSync, firstSegment, 2, vfstest.Fault{Until: stalled.Done()})
 		c.must(n.AwaitStarted())
 		time.Sleep(3 * time.Second)
 		for _, offset := range []int64{3, -1} {
@@ -132,7 +133,7 @@ func TestDurability_AFollowersFirstSyncStallsNoOtherTopic(t *testing.T) {
 		c.Produce("other", 0, "a")
 		stalled, resume := context.WithCancel(t.Context())
 		defer resume()
-		c.Node(3).Faults().Fail(vfs.OpSync, firstSegment, 1, vfs.Fault{Until: stalled.Done()})
+		c.Node(3).Faults().Fail(vfstest.OpSync, firstSegment, 1, vfstest.Fault{Until: stalled.Done()})
 		result := make(chan kerr.Code, 1)
 		go func() { result <- produceOnce(t, c.Node(2), -1, "first") }()
 		time.Sleep(100 * time.Millisecond)

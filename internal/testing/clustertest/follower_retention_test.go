@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 func deleteBeforeOffset(c *Cluster, offset int64) {
@@ -121,8 +122,8 @@ func TestRetention_WritesTheStartOffsetsOncePerPass(t *testing.T) {
 		c.must(producer.ProduceSync(t.Context(), records...).FirstErr())
 		var writes atomic.Int32
 		for _, id := range []int32{2, 3} {
-			c.Node(id).Faults().Watch(func(_ int, op vfs.Op, name string) {
-				if op == vfs.OpRename && strings.Contains(name, "log-start-offset-checkpoint") {
+			c.Node(id).Faults().Watch(func(_ int, op vfstest.Op, name string) {
+				if op == vfstest.OpRename && strings.Contains(name, "log-start-offset-checkpoint") {
 					writes.Add(1)
 				}
 			})

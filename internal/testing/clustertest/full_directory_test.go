@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
@@ -22,7 +22,7 @@ func runOnTwoDisks(t *testing.T, test func(*testing.T, *Cluster)) {
 
 // fillDir makes every write to one log directory fail, until the node's faults are cleared.
 func fillDir(n *Node, dir string) {
-	n.Faults().Fail(vfs.OpWrite, dir+"/", 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
+	n.Faults().Fail(vfstest.OpWrite, dir+"/", 1, vfstest.Fault{Err: syscall.ENOSPC, Forever: true})
 }
 
 func TestFullDirectory_GetsNoNewPartition(t *testing.T) {

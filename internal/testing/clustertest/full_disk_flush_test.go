@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
@@ -49,7 +50,7 @@ func TestFlushWithoutDescriptorsAcknowledgesNothing(t *testing.T) {
 	Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2}, "flush.messages=1")
 		time.Sleep(beforeFirstCheckpoint)
-		c.Node(2).Faults().Fail(vfs.OpSyncDir, "t-0", 1, vfs.Fault{Err: syscall.EMFILE, Forever: true})
+		c.Node(2).Faults().Fail(vfstest.OpSyncDir, "t-0", 1, vfstest.Fault{Err: syscall.EMFILE, Forever: true})
 		producer := c.Producer()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
@@ -68,7 +69,7 @@ func TestFlushWithoutDescriptorsAfterACheckpointIsDurable(t *testing.T) {
 			n := c.Node(2)
 			c.CreateTopicOn("t", []int32{2}, "flush.messages=1")
 			time.Sleep(time.Minute)
-			n.Faults().Fail(vfs.OpSyncDir, "t-0", 1, vfs.Fault{Err: syscall.EMFILE, Forever: true})
+			n.Faults().Fail(vfstest.OpSyncDir, "t-0", 1, vfstest.Fault{Err: syscall.EMFILE, Forever: true})
 			c.Produce("t", 0, "first")
 			c.Produce("t", 0, "second")
 			c.PowerOff(seed, n)
@@ -83,7 +84,7 @@ func TestFlushWithoutDescriptorsAfterACheckpointIsDurable(t *testing.T) {
 var epochFileFaults = map[string]func(*Node){
 	"inodes": func(n *Node) { n.Disk.SetLimit(vfs.Usage{Inodes: n.Disk.Usage().Inodes}) },
 	"descriptors": func(n *Node) {
-		n.Faults().Fail(vfs.OpOpen, "leader-epoch-checkpoint", 1, vfs.Fault{Err: syscall.EMFILE, Forever: true})
+		n.Faults().Fail(vfstest.OpOpen, "leader-epoch-checkpoint", 1, vfstest.Fault{Err: syscall.EMFILE, Forever: true})
 	},
 }
 

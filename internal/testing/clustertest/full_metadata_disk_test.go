@@ -13,12 +13,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 // fillMetadataDisk makes every write to the metadata log fail, as when the reserve is used up.
 func (n *Node) fillMetadataDisk() {
-	n.Faults().Fail(vfs.OpWrite, quorumLogDir, 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
+	n.Faults().Fail(vfstest.OpWrite, quorumLogDir, 1, vfstest.Fault{Err: syscall.ENOSPC, Forever: true})
 }
 
 func (n *Node) answersMetadata(ctx context.Context) error {

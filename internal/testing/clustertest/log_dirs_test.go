@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 // runWithTwoDirs runs a test on a broker that has the only replica of t, with the record "a", in /one.
@@ -52,7 +52,7 @@ func awaitLogIn(c *Cluster, n *Node, dir string) {
 
 // moveAndLeaveSource moves t to /two, where it gets the record "b". The source cannot be deleted.
 func moveAndLeaveSource(c *Cluster, n *Node) {
-	n.Faults().Fail(vfs.OpRename, "/one/t-0", 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
+	n.Faults().Fail(vfstest.OpRename, "/one/t-0", 1, vfstest.Fault{Err: syscall.ENOSPC, Forever: true})
 	moveTo(c, n, "/two")
 	awaitLogIn(c, n, "/two")
 	c.Produce("t", 0, "b")
@@ -84,7 +84,7 @@ func TestLogDirs_SourceOfAMoveDoesNotReplaceARemovedDestination(t *testing.T) {
 	t.Parallel()
 	runWithTwoDirs(t, Config{Controllers: 1}, func(t *testing.T, c *Cluster, n *Node) {
 		moveAndLeaveSource(c, n)
-		n.Faults().Fail(vfs.OpAny, "/two", 1, vfs.Fault{Err: syscall.EIO, Forever: true})
+		n.Faults().Fail(vfstest.OpAny, "/two", 1, vfstest.Fault{Err: syscall.EIO, Forever: true})
 		c.AwaitPartition("t", 0, func(p Partition) bool { return p.LeaderID == -1 })
 		time.Sleep(time.Second)
 		n.Kill()
@@ -130,8 +130,8 @@ func TestLogDirs_PowerCutWhileAMoveSwitches(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			runWithTwoDirs(t, config, func(t *testing.T, c *Cluster, n *Node) {
 				n.Stop()
-				n.CrashAt = func(op vfs.Op, name string) Crash {
-					if op == vfs.OpRemove && strings.HasSuffix(name, ".kalda_switching") {
+				n.CrashAt = func(op vfstest.Op, name string) Crash {
+					if op == vfstest.OpRemove && strings.HasSuffix(name, ".kalda_switching") {
 						return PowerLost
 					}
 					return NoCrash
@@ -203,7 +203,7 @@ func TestLogDirs_SecondFolderIsKeptAsAStray(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			runWithTwoDirs(t, test.config, func(t *testing.T, c *Cluster, n *Node) {
-				n.Faults().Fail(vfs.OpRename, "/one/t-0", 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
+				n.Faults().Fail(vfstest.OpRename, "/one/t-0", 1, vfstest.Fault{Err: syscall.ENOSPC, Forever: true})
 				moveTo(c, n, "/two")
 				awaitLogIn(c, n, "/two")
 				n.Kill()

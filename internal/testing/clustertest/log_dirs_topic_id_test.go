@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/kafka/storage"
 )
 
@@ -31,7 +32,7 @@ func TestLogDirs_UnreadableOlderTopicDoesNotReplaceAnOfflineLog(t *testing.T) {
 				n.Stop()
 				idFile, repair := leaveOlderTopic(c, n), breakDir(c, n, "/two")
 				n.Launch()
-				n.Faults().Fail(vfs.OpOpen, idFile, 2, vfs.Fault{Err: syscall.ENFILE, Forever: true})
+				n.Faults().Fail(vfstest.OpOpen, idFile, 2, vfstest.Fault{Err: syscall.ENFILE, Forever: true})
 				time.Sleep(lasts)
 				n.Faults().ClearRules()
 				c.must(n.AwaitStarted())
@@ -64,7 +65,7 @@ func TestLogDirs_UnreadableTopicIDsShareOneDeadline(t *testing.T) {
 		n.Launch()
 		for i := range topics {
 			idFile := fmt.Sprintf("/u%d-0/partition.metadata", i)
-			n.Faults().Fail(vfs.OpOpen, idFile, 2, vfs.Fault{Err: syscall.ENFILE, Forever: true})
+			n.Faults().Fail(vfstest.OpOpen, idFile, 2, vfstest.Fault{Err: syscall.ENFILE, Forever: true})
 		}
 		time.Sleep(10 * time.Second)
 		n.Terminate()
@@ -87,7 +88,7 @@ func TestLogDirs_UnreadableCopyIsNotReplacedByAnOlderTopic(t *testing.T) {
 				leaveOlderTopic(c, n)
 				n.AcceptLosses()
 				n.Launch()
-				n.Faults().Fail(vfs.OpOpen, copied+"/partition.metadata", nth, vfs.Fault{Err: syscall.ENFILE})
+				n.Faults().Fail(vfstest.OpOpen, copied+"/partition.metadata", nth, vfstest.Fault{Err: syscall.ENFILE})
 				c.must(n.AwaitStarted())
 				wantValues(t, c.Consume("t", 0), "a")
 			})
@@ -108,7 +109,7 @@ func TestLogDirs_UnreadableOlderTopicDoesNotExcuseAMissingLog(t *testing.T) {
 				idFile := leaveOlderTopic(c, n)
 				c.must(n.Disk.Rename(missing, "/away"))
 				n.Launch()
-				n.Faults().Fail(vfs.OpOpen, idFile, 1, vfs.Fault{Err: syscall.EIO})
+				n.Faults().Fail(vfstest.OpOpen, idFile, 1, vfstest.Fault{Err: syscall.EIO})
 				if started := n.AwaitStarted() == nil; started == (missing == "/two") {
 					t.Fatalf("started: %t", started)
 				} else if started {
@@ -136,7 +137,7 @@ func TestLogDirs_UnreadableCopyOfAnOlderTopicIsNotAdopted(t *testing.T) {
 				c.must(n.Disk.Rename("/one/t-0", "/one"+suffix))
 				n.AcceptLosses()
 				n.Launch()
-				n.Faults().Fail(vfs.OpOpen, "/one"+suffix+"/partition.metadata", 2, vfs.Fault{Err: errno, Forever: true})
+				n.Faults().Fail(vfstest.OpOpen, "/one"+suffix+"/partition.metadata", 2, vfstest.Fault{Err: errno, Forever: true})
 				time.Sleep(15 * time.Second)
 				n.Faults().ClearRules()
 				c.must(n.AwaitStarted())
@@ -161,7 +162,7 @@ func TestLogDirs_UnreadableStrayCountsAsAMissingLog(t *testing.T) {
 		c.must(n.Disk.Rename("/one/t-0", stray))
 		c.must(vfs.WriteFile(n.Disk, "/one/recovery-point-offset-checkpoint", []byte("0\n0\n")))
 		n.Launch()
-		n.Faults().Fail(vfs.OpOpen, stray+"/partition.metadata", 1, vfs.Fault{Err: syscall.EIO})
+		n.Faults().Fail(vfstest.OpOpen, stray+"/partition.metadata", 1, vfstest.Fault{Err: syscall.EIO})
 		c.must(n.AwaitStarted())
 		wantReplicaOfflineAndStop(t, n)
 		c.must(n.Disk.Rename(stray, "/one/t-0"))
@@ -183,8 +184,8 @@ func TestLogDirs_UnreadableFolderOfAnUnknownTopicIsNotSetAside(t *testing.T) {
 		records, err := vfs.ReadFile(n.Disk, "/data/t-0/00000000000000000000.log")
 		c.must(err)
 		c.must(vfs.WriteFile(n.Disk, "/data/unknown-0/00000000000000000000.log", records))
-		faults := vfs.NewFaults(n.Disk)
-		faults.Fail(vfs.OpOpen, idFile, 1, vfs.Fault{Err: syscall.EIO})
+		faults := vfstest.NewFaults(n.Disk)
+		faults.Fail(vfstest.OpOpen, idFile, 1, vfstest.Fault{Err: syscall.EIO})
 		if found, err := storage.Check(faults, storage.NodeOf(n.config), ""); err != nil || len(found.Offline) != 1 {
 			t.Fatal("an unreadable folder passed the inspection")
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 // Broker 4 has a log start from a history that an unclean election has lost. It is killed while it discards
@@ -54,9 +54,9 @@ func killDuringReset(t *testing.T, c *Cluster, killAt string, leads bool) {
 	if killAt != "never" {
 		marked := false
 		var created atomic.Bool
-		n.CrashAt = func(op vfs.Op, name string) Crash {
+		n.CrashAt = func(op vfstest.Op, name string) Crash {
 			marked = marked || strings.Contains(name, "t-0/00000000000000000000.resetting")
-			if marked && op == vfs.OpOpen && strings.HasSuffix(name, "t-0/00000000000000000001.log") {
+			if marked && op == vfstest.OpOpen && strings.HasSuffix(name, "t-0/00000000000000000001.log") {
 				created.Store(true)
 				if killAt == "after the new segment" {
 					return NoCrash

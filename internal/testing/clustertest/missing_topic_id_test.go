@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 // replaceTopic deletes topic t, creates it again on brokers 2 and 3, and writes a, b and c to it.
@@ -34,11 +35,11 @@ func wantReplacedTopicOnBroker3(t *testing.T, c *Cluster) {
 }
 
 // startWithFault starts a node whose first such operation on path fails.
-func startWithFault(c *Cluster, n *Node, op vfs.Op, path string, err error) {
+func startWithFault(c *Cluster, n *Node, op vfstest.Op, path string, err error) {
 	armed := make(chan struct{})
-	n.CrashAt = func(vfs.Op, string) Crash { <-armed; return NoCrash }
+	n.CrashAt = func(vfstest.Op, string) Crash { <-armed; return NoCrash }
 	n.Launch()
-	n.Faults().Fail(op, path, 1, vfs.Fault{Err: err})
+	n.Faults().Fail(op, path, 1, vfstest.Fault{Err: err})
 	close(armed)
 	c.must(n.AwaitStarted())
 	n.CrashAt = nil
@@ -202,7 +203,7 @@ func TestMissingTopicID_CopyIsSetAsideOnAFullDisk(t *testing.T) {
 		c.must(err)
 		const future = "/two/t-0.0123456789abcdef0123456789abcdef-future"
 		c.must(n.Disk.MkdirAll(future, 0o755))
-		startWithFault(c, n, vfs.OpRename, future, syscall.ENOSPC)
+		startWithFault(c, n, vfstest.OpRename, future, syscall.ENOSPC)
 		wantValues(t, c.Consume("u", 0), "a")
 	}, "metadata.log.dir=/meta")
 }
@@ -226,7 +227,7 @@ func TestMissingTopicID_EmptiedFolderPassesOnNoLogStart(t *testing.T) {
 
 func TestMissingTopicID_UnreadFolderIsNotAdopted(t *testing.T) {
 	t.Parallel()
-	for _, op := range []vfs.Op{vfs.OpReadDir, vfs.OpOpen} {
+	for _, op := range []vfstest.Op{vfstest.OpReadDir, vfstest.OpOpen} {
 		t.Run(string(op), func(t *testing.T) {
 			Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
 				n := c.Node(3)

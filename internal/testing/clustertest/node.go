@@ -11,6 +11,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/kafka/storage"
 	"github.com/kalda/kalda/internal/transport/memnet"
 )
@@ -38,7 +39,7 @@ type Node struct {
 	Format     storage.Options // how a start formats an empty Disk
 	// CrashAt, if set, is asked before each file operation that changes something, on the node's goroutines.
 	// After a crash that it asks for, the test calls Kill or PowerOff to complete it.
-	CrashAt func(op vfs.Op, name string) Crash
+	CrashAt func(op vfstest.Op, name string) Crash
 	// WrapDisk, if set, returns what a new process gets in place of Disk. Injected faults apply on top of it.
 	WrapDisk func(*vfs.Mem) vfs.FS
 

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/kafka/storage"
 )
 
@@ -31,8 +31,8 @@ func TestRollback_IsFoundAfterADirectoryRefusedWrites(t *testing.T) {
 					c.CreateTopicOn("t", []int32{n.ID})
 					c.Produce("t", 0, "a")
 					time.Sleep(time.Minute)
-					n.Faults().Fail(vfs.OpWrite, "/one/"+storage.HistoryFile, 1, vfs.Fault{Err: fault, Forever: true})
-					n.Faults().Fail(vfs.OpRemove, "/one/"+storage.HistoryFile, 1, vfs.Fault{Err: fault, Forever: true})
+					n.Faults().Fail(vfstest.OpWrite, "/one/"+storage.HistoryFile, 1, vfstest.Fault{Err: fault, Forever: true})
+					n.Faults().Fail(vfstest.OpRemove, "/one/"+storage.HistoryFile, 1, vfstest.Fault{Err: fault, Forever: true})
 					backup := store.backup()
 					time.Sleep(time.Minute)
 					_, err := c.Admin().AlterTopicConfigs(t.Context(),

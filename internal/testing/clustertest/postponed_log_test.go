@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 // restartWithUnopenedLog kills a broker and starts it while the recovery of t-0 fails with cause.
@@ -18,7 +18,7 @@ func restartWithUnopenedLog(c *Cluster, n *Node, cause error) {
 	c.t.Helper()
 	n.Kill()
 	n.Launch()
-	n.Faults().Fail(vfs.OpOpen, "t-0/00000000000000000000.index", 1, vfs.Fault{Err: cause, Forever: true})
+	n.Faults().Fail(vfstest.OpOpen, "t-0/00000000000000000000.index", 1, vfstest.Fault{Err: cause, Forever: true})
 	awaitLogged(c, n, "cannot open a log yet")
 	c.must(n.AwaitStarted())
 	time.Sleep(2 * time.Minute)
@@ -81,7 +81,7 @@ func TestPostponedLog_IsDeletedWithItsTopic(t *testing.T) {
 func holdLateOpen(c *Cluster, n *Node) (resume func()) {
 	held, resume := context.WithCancel(c.t.Context())
 	n.Faults().ClearRules()
-	n.Faults().Fail(vfs.OpOpen, "t-0/00000000000000000000.index", 1, vfs.Fault{Until: held.Done()})
+	n.Faults().Fail(vfstest.OpOpen, "t-0/00000000000000000000.index", 1, vfstest.Fault{Until: held.Done()})
 	time.Sleep(2 * time.Second)
 	return resume
 }
@@ -158,7 +158,7 @@ func restartCleanlyWithUnopenedLog(c *Cluster, n *Node) {
 	c.t.Helper()
 	n.Stop()
 	n.Launch()
-	n.Faults().Fail(vfs.OpReadDir, "/t-0", 2, vfs.Fault{Err: syscall.EMFILE, Forever: true})
+	n.Faults().Fail(vfstest.OpReadDir, "/t-0", 2, vfstest.Fault{Err: syscall.EMFILE, Forever: true})
 	awaitLogged(c, n, "cannot open a log yet")
 	c.must(n.AwaitStarted())
 	time.Sleep(time.Minute)
@@ -209,7 +209,7 @@ func TestPostponedLog_OfACoordinator(t *testing.T) {
 		n.Kill()
 		n.Launch()
 		const index = "offsets-0/00000000000000000000.index"
-		n.Faults().Fail(vfs.OpOpen, index, 1, vfs.Fault{Err: syscall.EMFILE, Forever: true})
+		n.Faults().Fail(vfstest.OpOpen, index, 1, vfstest.Fault{Err: syscall.EMFILE, Forever: true})
 		awaitLogged(c, n, "cannot open a log yet")
 		c.must(n.AwaitStarted())
 		time.Sleep(time.Minute)

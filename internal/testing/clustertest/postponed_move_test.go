@@ -8,14 +8,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 // interruptMoveOfLastReplica runs a test on a stopped broker that was the last in-sync replica of t, with the
 // records "a" and "b". It lost power at an operation on the mark of a move from /one to /two, when the
 // metadata named /two already. Broker 3 is down and has only "a".
 func interruptMoveOfLastReplica(
-	t *testing.T, at vfs.Op, policy string, test func(*testing.T, *Cluster, *Node),
+	t *testing.T, at vfstest.Op, policy string, test func(*testing.T, *Cluster, *Node),
 ) {
 	Run(t, Config{Controllers: 1, Brokers: 2, Stopped: true}, func(t *testing.T, c *Cluster) {
 		n := c.Node(2)
@@ -27,7 +27,7 @@ func interruptMoveOfLastReplica(
 		awaitLogIn(c, n, "/one")
 		c.Node(3).Stop()
 		n.Stop()
-		n.CrashAt = func(op vfs.Op, name string) Crash {
+		n.CrashAt = func(op vfstest.Op, name string) Crash {
 			if op == at && strings.HasSuffix(name, ".kalda_switching") {
 				return PowerLost
 			}
@@ -51,10 +51,10 @@ func produceWithOwnKey(c *Cluster, value string) {
 
 func TestPostponedLog_OfAnInterruptedMoveDoesNotStopTheNextStart(t *testing.T) {
 	t.Parallel()
-	interruptMoveOfLastReplica(t, vfs.OpRemove, "delete", func(t *testing.T, c *Cluster, n *Node) {
+	interruptMoveOfLastReplica(t, vfstest.OpRemove, "delete", func(t *testing.T, c *Cluster, n *Node) {
 		n.Launch()
-		n.Faults().Fail(vfs.OpOpen, "t-0/00000000000000000000.index", 1,
-			vfs.Fault{Err: syscall.EMFILE, Forever: true})
+		n.Faults().Fail(vfstest.OpOpen, "t-0/00000000000000000000.index", 1,
+			vfstest.Fault{Err: syscall.EMFILE, Forever: true})
 		awaitLogged(c, n, "cannot open a log yet")
 		c.must(n.AwaitStarted())
 		time.Sleep(time.Minute)
@@ -66,7 +66,7 @@ func TestPostponedLog_OfAnInterruptedMoveDoesNotStopTheNextStart(t *testing.T) {
 
 func TestLogDirs_InterruptedMoveStartsOnceItsSourceIsRepaired(t *testing.T) {
 	t.Parallel()
-	interruptMoveOfLastReplica(t, vfs.OpRemove, "delete", func(t *testing.T, c *Cluster, n *Node) {
+	interruptMoveOfLastReplica(t, vfstest.OpRemove, "delete", func(t *testing.T, c *Cluster, n *Node) {
 		repair := withoutDir(c, n, "/one")
 		time.Sleep(time.Minute)
 		n.Stop()
@@ -78,7 +78,7 @@ func TestLogDirs_InterruptedMoveStartsOnceItsSourceIsRepaired(t *testing.T) {
 
 func TestLogDirs_CompleteCopyOfACompactedLogOutlastsAStartWithoutItsSource(t *testing.T) {
 	t.Parallel()
-	interruptMoveOfLastReplica(t, vfs.OpOpen, "compact", func(t *testing.T, c *Cluster, n *Node) {
+	interruptMoveOfLastReplica(t, vfstest.OpOpen, "compact", func(t *testing.T, c *Cluster, n *Node) {
 		withoutDir(c, n, "/one")
 		time.Sleep(time.Minute)
 		n.Stop()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/node"
 	"github.com/kalda/kalda/internal/objectstore"
 	"github.com/kalda/kalda/internal/obs"
@@ -25,7 +26,7 @@ import (
 // and its disk, and then stops it: nothing that it does on the way out has any effect.
 type process struct {
 	host       *memnet.Host
-	disk       *vfs.Faults
+	disk       *vfstest.Faults
 	files      *vfs.Mem // under disk
 	resumeDisk func()   // ends StallDisk
 
@@ -75,7 +76,7 @@ func (n *Node) Launch() {
 		disk = n.WrapDisk(n.Disk)
 	}
 	p := &process{
-		host: c.Net.Host(n.Host), disk: vfs.NewFaults(unlockedFS{disk}), files: n.Disk,
+		host: c.Net.Host(n.Host), disk: vfstest.NewFaults(unlockedFS{disk}), files: n.Disk,
 		resumeDisk: func() {}, started: make(chan struct{}), exited: make(chan struct{}),
 	}
 	var running context.Context
@@ -83,7 +84,7 @@ func (n *Node) Launch() {
 	running, p.stop = context.WithCancel(p.alive)
 	n.process, n.network = p, p.host
 	if crashAt := n.CrashAt; crashAt != nil {
-		p.disk.HaltWhen(func(op vfs.Op, name string) bool { return p.crashNow(crashAt(op, name)) })
+		p.disk.HaltWhen(func(op vfstest.Op, name string) bool { return p.crashNow(crashAt(op, name)) })
 	}
 	var network transport.Network = p.host
 	if report := c.config.OnWrongErrorCode; report != nil {
@@ -103,7 +104,8 @@ func (n *Node) remoteStore(p *process) objectstore.Store {
 	}
 	crashAt := n.CrashAt
 	return n.cluster.Store.Client(n.Host, func(operation, key string) error {
-		if crashAt != nil && p.alive.Err() == nil && p.crashNow(crashAt(vfs.OpSync, "/store/"+operation+"/"+key)) {
+		name := "/store/" + operation + "/" + key
+		if crashAt != nil && p.alive.Err() == nil && p.crashNow(crashAt(vfstest.OpSync, name)) {
 			p.disk.HaltAfter(0)
 		}
 		return p.alive.Err()
@@ -248,7 +250,7 @@ func (n *Node) reap() {
 }
 
 // Faults scripts disk errors for the node's current process. A restart clears them.
-func (n *Node) Faults() *vfs.Faults { return n.process.disk }
+func (n *Node) Faults() *vfstest.Faults { return n.process.disk }
 
 // StallDisk blocks the node's next write, and all disk operations behind it, until resume is called or the
 // node crashes. It needs the real clock.
@@ -256,6 +258,6 @@ func (n *Node) StallDisk() (resume func()) {
 	p := n.process
 	var stalled context.Context
 	stalled, p.resumeDisk = context.WithCancel(p.alive)
-	p.disk.Watch(func(int, vfs.Op, string) { <-stalled.Done() })
+	p.disk.Watch(func(int, vfstest.Op, string) { <-stalled.Done() })
 	return p.resumeDisk
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/storage"
 )
@@ -533,7 +534,7 @@ func TestRebuild_SurvivesACrashAtEveryFileOperation(t *testing.T) {
 		for step, finished := 0, false; !finished; step++ {
 			for seed := range uint64(4) {
 				disk := original.AfterPowerLoss(KeepUnsynced)
-				faulty := vfs.NewFaults(unlockedFS{disk})
+				faulty := vfstest.NewFaults(unlockedFS{disk})
 				faulty.HaltAfter(step)
 				_, err := storage.RebuildQuorum(faulty, node, &storage.RebuildOptions{})
 				finished, n.Disk = err == nil, disk.AfterPowerLoss(seed)

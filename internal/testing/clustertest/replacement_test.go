@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
@@ -115,9 +116,9 @@ func TestReplacement_PowerFailsAnywhere(t *testing.T) {
 			n.Stop()
 			removeSegmentFiles(c, n, 0)
 			var operations atomic.Int64
-			n.CrashAt = func(op vfs.Op, name string) Crash {
+			n.CrashAt = func(op vfstest.Op, name string) Crash {
 				begun := operations.Load() > 0 || strings.Contains(name, "-delete")
-				if begun && (op == vfs.OpRename || op == vfs.OpSyncDir) && operations.Add(1) == at {
+				if begun && (op == vfstest.OpRename || op == vfstest.OpSyncDir) && operations.Add(1) == at {
 					return PowerLost
 				}
 				return NoCrash
@@ -255,8 +256,8 @@ func TestGap_KillsDuringAndAfterRetentionLeaveNone(t *testing.T) {
 		n := c.Node(3)
 		n.Stop()
 		n.Properties = append(n.Properties, "log.retention.bytes=100")
-		n.CrashAt = func(op vfs.Op, name string) Crash {
-			if op == vfs.OpRename && strings.Contains(name, "t-0/00000000000000000001.log") {
+		n.CrashAt = func(op vfstest.Op, name string) Crash {
+			if op == vfstest.OpRename && strings.Contains(name, "t-0/00000000000000000001.log") {
 				return ProcessKilled
 			}
 			return NoCrash

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
@@ -23,7 +23,7 @@ func TestFollowerReplicatesOtherTopicsWhileItSavesALogStart(t *testing.T) {
 		release := sync.OnceFunc(func() { close(resume) })
 		defer release()
 		faults := c.Node(3).Faults()
-		faults.Fail(vfs.OpRename, "log-start-offset-checkpoint", 1, vfs.Fault{Until: resume})
+		faults.Fail(vfstest.OpRename, "log-start-offset-checkpoint", 1, vfstest.Fault{Until: resume})
 		go func() {
 			defer close(deleted)
 			results, err := c.Admin().DeleteRecords(context.Background(), kadm.Offsets{"old": {0: {At: 1}}})

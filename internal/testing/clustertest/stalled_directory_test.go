@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
@@ -30,7 +30,7 @@ func TestHungAppendDoesNotStopISRChecksInAnotherDirectory(t *testing.T) {
 	c.Produce("hung", 0, "a")
 	producer, release := c.Producer(), make(chan struct{})
 	defer close(release)
-	n.Faults().Fail(vfs.OpSync, "/one/hung-0/", 1, vfs.Fault{Until: release, Forever: true})
+	n.Faults().Fail(vfstest.OpSync, "/one/hung-0/", 1, vfstest.Fault{Until: release, Forever: true})
 	producer.Produce(t.Context(), &kgo.Record{Topic: "hung"}, nil)
 	for !strings.Contains(strings.Join(n.Faults().Hits(), " "), "hung-0") {
 		time.Sleep(10 * time.Millisecond)
@@ -69,7 +69,7 @@ func changeLeaderOfHungAppend(t *testing.T, c *Cluster, elect bool) {
 	time.Sleep(10 * time.Millisecond) // The next append rolls the segment.
 	hung, release := context.WithCancel(t.Context())
 	defer release()
-	n.Faults().Fail(vfs.OpOpen, "/t-0/00000000000000000001.log", 1, vfs.Fault{Until: hung.Done(), Forever: true})
+	n.Faults().Fail(vfstest.OpOpen, "/t-0/00000000000000000001.log", 1, vfstest.Fault{Until: hung.Done(), Forever: true})
 	result := make(chan kerr.Code, 1)
 	go func() { result <- produceOnce(t, n, 1, "hung") }()
 	for len(n.Faults().Hits()) == 0 {
@@ -162,8 +162,8 @@ func TestHungAppendQueuesABoundedNumberOfRoleChanges(t *testing.T) {
 func hangNextRoll(t *testing.T, c *Cluster, n *Node, offset int) (release func()) {
 	time.Sleep(50 * time.Millisecond) // The topic has segment.ms=1.
 	hung, release := context.WithCancel(t.Context())
-	n.Faults().Fail(vfs.OpOpen, fmt.Sprintf("/t-0/%020d.log", offset), 1,
-		vfs.Fault{Until: hung.Done(), Forever: true})
+	n.Faults().Fail(vfstest.OpOpen, fmt.Sprintf("/t-0/%020d.log", offset), 1,
+		vfstest.Fault{Until: hung.Done(), Forever: true})
 	c.Producer(kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite()).
 		Produce(t.Context(), &kgo.Record{Topic: "t"}, nil)
 	for len(n.Faults().Hits()) == 0 {
@@ -250,7 +250,7 @@ func TestHungFolderCreationDoesNotStopThatOfAnotherDirectory(t *testing.T) {
 	t.Parallel()
 	c := New(t, Config{Controllers: 1, Brokers: 1, Properties: twoLogDirs})
 	n := c.Node(2)
-	n.Faults().Fail(vfs.OpMkdir, "/one/", 1, vfs.Fault{Until: t.Context().Done(), Forever: true})
+	n.Faults().Fail(vfstest.OpMkdir, "/one/", 1, vfstest.Fault{Until: t.Context().Done(), Forever: true})
 	c.CreateTopicOn("hung", []int32{2})
 	c.CreateTopicOn("t", []int32{2})
 	c.Eventually(func(context.Context) error {
@@ -270,8 +270,8 @@ func TestRetryOfAMarkerDoesNotOvertakeTheFirstAttempt(t *testing.T) {
 	p := newTxnProducer(t, c, false)
 	p.write(1)
 	var syncs atomic.Int32
-	c.Node(3).Faults().Watch(func(_ int, op vfs.Op, name string) {
-		if op == vfs.OpSync && strings.Contains(name, "/t-0/") {
+	c.Node(3).Faults().Watch(func(_ int, op vfstest.Op, name string) {
+		if op == vfstest.OpSync && strings.Contains(name, "/t-0/") {
 			syncs.Add(1)
 			time.Sleep(20 * time.Millisecond)
 		}

@@ -9,16 +9,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 // These tests run on the real clock: the virtual one stands still while a goroutine waits for a mutex.
 
 // hang blocks the matching operations of n until release is called or the test ends.
-func hang(t *testing.T, n *Node, op vfs.Op, namePart string) (release func()) {
+func hang(t *testing.T, n *Node, op vfstest.Op, namePart string) (release func()) {
 	hung, release := context.WithCancel(t.Context())
-	n.Faults().Fail(op, namePart, 1, vfs.Fault{Until: hung.Done(), Forever: true})
+	n.Faults().Fail(op, namePart, 1, vfstest.Fault{Until: hung.Done(), Forever: true})
 	return release
 }
 
@@ -35,10 +35,10 @@ func TestStalledDirectory_DoesNotBlockANewTopic(t *testing.T) {
 	t.Parallel()
 	c := New(t, Config{Controllers: 1, Brokers: 1, Properties: twoLogDirs})
 	n := c.Node(2)
-	hang(t, n, vfs.OpRename, "/one/recovery-point-offset-checkpoint")
+	hang(t, n, vfstest.OpRename, "/one/recovery-point-offset-checkpoint")
 	c.CreateTopicOn("first", []int32{2})
 	awaitFault(c, n)
-	hang(t, n, vfs.OpMkdir, "/one/")
+	hang(t, n, vfstest.OpMkdir, "/one/")
 	c.CreateTopicOn("t", []int32{2})
 	c.CreateTopic("in-both-directories", 200, 1)
 	c.Produce("t", 0, "a")
@@ -46,7 +46,7 @@ func TestStalledDirectory_DoesNotBlockANewTopic(t *testing.T) {
 
 // blockMetadata has the first broker lead t in a healthy directory, and wait for the other directory in order
 // to delete a topic. The second broker is the preferred leader of t.
-func blockMetadata(t *testing.T, c *Cluster, op vfs.Op) (release func()) {
+func blockMetadata(t *testing.T, c *Cluster, op vfstest.Op) (release func()) {
 	n := c.Node(2)
 	c.CreateTopicOn("deleted", []int32{2})
 	c.CreateTopicOn("t", []int32{2, 3})
@@ -71,7 +71,7 @@ func TestStalledDirectory_EndsTheZooKeeperSessionOfABrokerWhoseMetadataWaits(t *
 }
 
 func stallUntilFenced(t *testing.T, c *Cluster) {
-	release := blockMetadata(t, c, vfs.OpStat)
+	release := blockMetadata(t, c, vfstest.OpStat)
 	awaitLogged(c, c.Node(2), "refusing connections")
 	c.Produce("t", 0, "b")
 	release()
@@ -84,7 +84,7 @@ func TestStalledDirectory_ADeposedLeaderAcknowledgesNothing(t *testing.T) {
 	t.Parallel()
 	properties := append([]string{"broker.session.timeout.ms=600000"}, twoLogDirs...)
 	c := New(t, Config{Controllers: 1, Brokers: 2, Properties: properties})
-	blockMetadata(t, c, vfs.OpRename)
+	blockMetadata(t, c, vfstest.OpRename)
 	_, err := c.Node(3).Request(t.Context(), kmsg.NewPtrElectLeadersRequest())
 	c.must(err)
 	c.Eventually(func(context.Context) error {

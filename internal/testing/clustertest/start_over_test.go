@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
@@ -95,8 +96,8 @@ func killWhileStartingOver(t *testing.T, c *Cluster, nth int) (reached bool) {
 	_ = deleteRecordsBefore(t, c.Node(3), 3) // It times out.
 	atKill := make(chan *vfs.Mem, 1)
 	var changes atomic.Int64
-	n.Faults().Watch(func(_ int, op vfs.Op, name string) {
-		isChange := op == vfs.OpRename || op == vfs.OpRemove || op == vfs.OpOpen && strings.HasSuffix(name, ".log")
+	n.Faults().Watch(func(_ int, op vfstest.Op, name string) {
+		isChange := op == vfstest.OpRename || op == vfstest.OpRemove || op == vfstest.OpOpen && strings.HasSuffix(name, ".log")
 		if isChange && strings.Contains(name, "/t-0/") && changes.Add(1) == int64(nth) {
 			atKill <- n.Disk.AfterKill()
 		}

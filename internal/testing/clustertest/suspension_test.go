@@ -15,13 +15,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 // allowMetadataWrites makes space for some writes to the metadata log, after which the disk is full again.
 func (n *Node) allowMetadataWrites(count int) {
 	n.Faults().Clear()
-	n.Faults().Fail(vfs.OpWrite, quorumLogDir, count+1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
+	n.Faults().Fail(vfstest.OpWrite, quorumLogDir, count+1, vfstest.Fault{Err: syscall.ENOSPC, Forever: true})
 }
 
 // refusalTime returns for how much of the next period the node refuses clients.

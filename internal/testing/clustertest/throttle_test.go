@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
@@ -112,7 +112,7 @@ func TestAStalledThrottledPartitionDoesNotBlockOtherProducers(t *testing.T) {
 		time.Sleep(10 * time.Millisecond)
 
 		resume := make(chan struct{})
-		c.Node(2).Faults().Fail(vfs.OpOpen, "/moved-0/00000000000000000003.log", 1, vfs.Fault{Until: resume})
+		c.Node(2).Faults().Fail(vfstest.OpOpen, "/moved-0/00000000000000000003.log", 1, vfstest.Fault{Until: resume})
 		var stalled sync.WaitGroup
 		stalled.Go(func() { c.Produce("moved", 0, string(large)) })
 		time.Sleep(50 * time.Millisecond)

@@ -14,7 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/tiering"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
@@ -68,16 +68,16 @@ func checkMoveDuringRetention(t *testing.T, c tieredCluster, overlap bool) {
 	defer release()
 	first := from + "/t-0/00000000000000000002.snapshot"
 	reached, proceed := make(chan struct{}, 1), make(chan struct{})
-	n.Faults().Watch(func(_ int, op vfs.Op, name string) {
-		if op == vfs.OpSync && name == first {
+	n.Faults().Watch(func(_ int, op vfstest.Op, name string) {
+		if op == vfstest.OpSync && name == first {
 			reached <- struct{}{}
 		}
 	})
-	n.Faults().Fail(vfs.OpSync, first, 1, vfs.Fault{Until: proceed})
+	n.Faults().Fail(vfstest.OpSync, first, 1, vfstest.Fault{Until: proceed})
 	go func() {
 		<-reached
 		n.Faults().Watch(nil)
-		n.Faults().Fail(vfs.OpRead, from+"/t-0/00000000000000000002.log", 1, vfs.Fault{Until: slow})
+		n.Faults().Fail(vfstest.OpRead, from+"/t-0/00000000000000000002.log", 1, vfstest.Fault{Until: slow})
 		close(proceed)
 	}()
 	c.must(c.alter("local.retention.bytes=1"))
@@ -121,7 +121,7 @@ func TestTiered_FailedSyncOfASnapshotIsNotRepeated(t *testing.T) {
 				}
 				c.awaitOffset(partition.LatestTiered, 1)
 				n := c.Node(3)
-				n.Faults().Fail(vfs.OpSync, fmt.Sprintf("t-0/%020d.snapshot", base), 1, vfs.Fault{Err: cause})
+				n.Faults().Fail(vfstest.OpSync, fmt.Sprintf("t-0/%020d.snapshot", base), 1, vfstest.Fault{Err: cause})
 				c.must(c.alter("local.retention.bytes=1"))
 				time.Sleep(20 * time.Second)
 				if len(n.Faults().Hits()) != 1 {
@@ -196,7 +196,7 @@ func TestTiered_RestoreSurvivesACrash(t *testing.T) {
 				n, operations := c.Node(3), new(atomic.Int64)
 				n.Stop()
 				n.Wipe()
-				n.CrashAt = func(_ vfs.Op, name string) Crash {
+				n.CrashAt = func(_ vfstest.Op, name string) Crash {
 					counts := operations.Load() > 0 || strings.Contains(name, ".resetting")
 					if counts && operations.Add(1) == step {
 						return how
@@ -268,10 +268,10 @@ func TestTiered_FailedSyncOfASnapshotsFolderIsNotRepeated(t *testing.T) {
 				c.awaitOffset(partition.LatestTiered, 1)
 				n := c.Node(3)
 				proceed := make(chan struct{})
-				n.Faults().Fail(vfs.OpSync, fmt.Sprintf("t-0/%020d.snapshot", base), 1, vfs.Fault{Until: proceed})
+				n.Faults().Fail(vfstest.OpSync, fmt.Sprintf("t-0/%020d.snapshot", base), 1, vfstest.Fault{Until: proceed})
 				c.must(c.alter("local.retention.bytes=1"))
 				time.Sleep(3 * time.Second)
-				n.Faults().Fail(vfs.OpSyncDir, "t-0", 1, vfs.Fault{Err: syscall.ENOSPC})
+				n.Faults().Fail(vfstest.OpSyncDir, "t-0", 1, vfstest.Fault{Err: syscall.ENOSPC})
 				close(proceed)
 				time.Sleep(20 * time.Second)
 				if hits := n.Faults().Hits(); len(hits) != 2 {
@@ -305,7 +305,7 @@ func TestTiered_SnapshotLostToAFailedSyncKeepsAnAbortHidden(t *testing.T) {
 		time.Sleep(6 * time.Second)
 		n := c.Node(3)
 		const name = "/data/t-0/00000000000000000003.snapshot"
-		n.Faults().Fail(vfs.OpSync, name, 1, vfs.Fault{Err: syscall.EIO})
+		n.Faults().Fail(vfstest.OpSync, name, 1, vfstest.Fault{Err: syscall.EIO})
 		c.must(c.alter("local.retention.bytes=1"))
 		time.Sleep(2 * time.Second)
 		if len(n.Faults().Hits()) != 1 {

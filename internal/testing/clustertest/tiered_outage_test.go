@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/objectstore/storetest"
 )
 
@@ -51,7 +52,7 @@ func TestTiered_OutageReadsNoSegmentAgain(t *testing.T) {
 				c.Produce("t", 0, "a")
 				time.Sleep(20 * time.Second)
 				disk := c.Node(2).Faults()
-				disk.Fail(vfs.OpRead, "t-0/00000000000000000000.log", 1, vfs.Fault{Err: syscall.ENOMEM, Forever: true})
+				disk.Fail(vfstest.OpRead, "t-0/00000000000000000000.log", 1, vfstest.Fault{Err: syscall.ENOMEM, Forever: true})
 				time.Sleep(20 * time.Second)
 				if reads := len(disk.Hits()); reads > 0 {
 					t.Errorf("the segment was read %d times", reads)

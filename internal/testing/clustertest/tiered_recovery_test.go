@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/tiering"
 	"github.com/kalda/kalda/internal/kafka/partition"
@@ -450,8 +451,8 @@ func TestTiered_AbortSurvivesACrashInsideLocalRetention(t *testing.T) {
 		c.CreateTopicOn("__transaction_state", []int32{4})
 		n := c.Node(3)
 		n.Stop()
-		n.CrashAt = func(op vfs.Op, name string) Crash {
-			if op == vfs.OpRename && strings.Contains(name, "t-0/00000000000000000001.") {
+		n.CrashAt = func(op vfstest.Op, name string) Crash {
+			if op == vfstest.OpRename && strings.Contains(name, "t-0/00000000000000000001.") {
 				return ProcessKilled
 			}
 			return NoCrash

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/tiering"
 	"github.com/kalda/kalda/internal/kafka/partition"
@@ -351,7 +351,7 @@ func TestTiered_LeaderDiesAtEachCallToTheStore(t *testing.T) {
 			runTiered(t, []int32{2, 3}, "", func(t *testing.T, c tieredCluster) {
 				calls, n := new(atomic.Int64), c.Node(2)
 				n.Stop()
-				n.CrashAt = func(_ vfs.Op, name string) Crash {
+				n.CrashAt = func(_ vfstest.Op, name string) Crash {
 					if strings.HasPrefix(name, "/store/put/") || strings.HasPrefix(name, "/store/delete/") {
 						if calls.Add(1) == int64(call)+1 {
 							return ProcessKilled

@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/znode"
@@ -157,7 +157,7 @@ func TestZKLeaderWithFailedDiskHandsOver(t *testing.T) {
 	t.Parallel()
 	runOnZooKeeper(t, func(t *testing.T, c *Cluster) {
 		values, n := append(fillReplicas(c), "during"), c.Node(1)
-		n.Faults().Fail(vfs.OpWrite, firstSegment, 1, vfs.Fault{Err: syscall.EIO, Forever: true})
+		n.Faults().Fail(vfstest.OpWrite, firstSegment, 1, vfstest.Fault{Err: syscall.EIO, Forever: true})
 		c.Produce("t", 0, "during")
 		c.AwaitISR("t", 0, 2, 3)
 		n.Kill()

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/format/znode"
 	"github.com/kalda/kalda/internal/zkclient"
@@ -73,7 +74,7 @@ func (z *ZooKeeper) Start() {
 	c.Logf("%s: start", z.Host)
 	cfg, _, err := zoocfg.Load(z.configPath, c.config.JVMFlags)
 	c.must(err)
-	disk := vfs.NewFaults(z.Disk)
+	disk := vfstest.NewFaults(z.Disk)
 	if z.SyncDelay > 0 {
 		disk.DelaySyncs("", z.SyncDelay)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/testing/clustertest"
 )
 
@@ -72,7 +73,7 @@ func (r *run) fillDisk(s Step) {
 		r.progress.change(func(f faults) { f.unwritable[n.Host] = true })
 		r.machines[n].mayRefuse = true // Its checkpoint can go on listing a folder that was deleted.
 		r.machines[n].filled = true
-		n.Faults().Fail(vfs.OpWrite, "", 1, vfs.Fault{Err: syscall.ENOSPC, Short: 7, Forever: true})
+		n.Faults().Fail(vfstest.OpWrite, "", 1, vfstest.Fault{Err: syscall.ENOSPC, Short: 7, Forever: true})
 	}
 }
 
@@ -83,7 +84,7 @@ func (r *run) failDisk(s Step) {
 		r.progress.crashed[n.Host] = true
 		r.progress.change(func(f faults) { f.diskFailed[n.Host] = true })
 		r.machines[n].mayExit, r.machines[n].needsRestart = true, true
-		n.Faults().Fail(vfs.OpWrite, "", s.Number("skip")+1, vfs.Fault{Err: syscall.EIO, Short: 7})
+		n.Faults().Fail(vfstest.OpWrite, "", s.Number("skip")+1, vfstest.Fault{Err: syscall.EIO, Short: 7})
 	}
 }
 
@@ -91,12 +92,12 @@ func (r *run) failDisk(s Step) {
 // must then serve again without an operator. After an I/O error it may exit for that, but not after a lack of
 // descriptors. Only a node that can go on with another log directory is restarted by hand.
 func (r *run) failForAWhile(s Step) {
-	op, shortage := vfs.Op(s.Text("of")), s.Text("of") == "descriptors"
-	fault := vfs.Fault{Err: syscall.EIO, Short: 7, Forever: true, Expires: time.Now().Add(s.Duration("for"))}
+	op, shortage := vfstest.Op(s.Text("of")), s.Text("of") == "descriptors"
+	fault := vfstest.Fault{Err: syscall.EIO, Short: 7, Forever: true, Expires: time.Now().Add(s.Duration("for"))}
 	if shortage {
-		op, fault.Err = vfs.OpOpen, syscall.EMFILE
+		op, fault.Err = vfstest.OpOpen, syscall.EMFILE
 	} else if op == "any" {
-		op = vfs.OpAny
+		op = vfstest.OpAny
 	}
 	for _, n := range r.beginFault(s) {
 		r.cluster.Logf("%s: disk fails for a while", n.Host)

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/testing/clustertest"
 )
 
@@ -28,27 +28,31 @@ type triggers struct {
 }
 
 // triggerEvents recognize the events by the file operation with which they begin.
-var triggerEvents = map[string]func(op vfs.Op, name string) bool{
-	"any":        func(vfs.Op, string) bool { return true },
-	"start":      func(_ vfs.Op, file string) bool { return path.Base(file) == ".kalda_boot" },
-	"metadata":   func(op vfs.Op, file string) bool { return op == vfs.OpWrite && isMetadata(file) },
-	"append":     func(op vfs.Op, file string) bool { return op == vfs.OpWrite && isSegment(file) },
-	"truncate":   func(op vfs.Op, file string) bool { return op == vfs.OpTruncate && isSegment(file) },
-	"roll":       func(op vfs.Op, file string) bool { return op == vfs.OpOpen && isSegment(file) },
-	"delete":     func(op vfs.Op, file string) bool { return removes(op) && isSegment(file) },
-	"compaction": func(op vfs.Op, file string) bool { return removes(op) && strings.Contains(file, ".cleaned") },
-	"checkpoint": func(op vfs.Op, file string) bool { return removes(op) && isCheckpoint(file) },
-	"future":     func(_ vfs.Op, file string) bool { return strings.Contains(file, "-future") },
-	"switch":     func(op vfs.Op, file string) bool { return op == vfs.OpRename && path.Ext(file) == "" },
-	"upload":     func(_ vfs.Op, name string) bool { return strings.HasPrefix(name, "/store/put/") },
-	"download":   func(_ vfs.Op, name string) bool { return strings.HasPrefix(name, "/store/get/") },
-	"expire":     func(_ vfs.Op, name string) bool { return strings.HasPrefix(name, "/store/delete/") },
-	"decision": func(op vfs.Op, name string) bool {
-		return op == vfs.OpWrite && isSegment(name) && strings.Contains(name, transactionsTopic)
+var triggerEvents = map[string]func(op vfstest.Op, name string) bool{
+	"any":      func(vfstest.Op, string) bool { return true },
+	"start":    func(_ vfstest.Op, file string) bool { return path.Base(file) == ".kalda_boot" },
+	"metadata": func(op vfstest.Op, file string) bool { return op == vfstest.OpWrite && isMetadata(file) },
+	"append":   func(op vfstest.Op, file string) bool { return op == vfstest.OpWrite && isSegment(file) },
+	"truncate": func(op vfstest.Op, file string) bool { return op == vfstest.OpTruncate && isSegment(file) },
+	"roll":     func(op vfstest.Op, file string) bool { return op == vfstest.OpOpen && isSegment(file) },
+	"delete":   func(op vfstest.Op, file string) bool { return removes(op) && isSegment(file) },
+	"compaction": func(op vfstest.Op, file string) bool {
+		return removes(op) && strings.Contains(file, ".cleaned")
+	},
+	"checkpoint": func(op vfstest.Op, file string) bool { return removes(op) && isCheckpoint(file) },
+	"future":     func(_ vfstest.Op, file string) bool { return strings.Contains(file, "-future") },
+	"switch": func(op vfstest.Op, file string) bool {
+		return op == vfstest.OpRename && path.Ext(file) == ""
+	},
+	"upload":   func(_ vfstest.Op, name string) bool { return strings.HasPrefix(name, "/store/put/") },
+	"download": func(_ vfstest.Op, name string) bool { return strings.HasPrefix(name, "/store/get/") },
+	"expire":   func(_ vfstest.Op, name string) bool { return strings.HasPrefix(name, "/store/delete/") },
+	"decision": func(op vfstest.Op, name string) bool {
+		return op == vfstest.OpWrite && isSegment(name) && strings.Contains(name, transactionsTopic)
 	},
 }
 
-func removes(op vfs.Op) bool { return op == vfs.OpRemove || op == vfs.OpRename }
+func removes(op vfstest.Op) bool { return op == vfstest.OpRemove || op == vfstest.OpRename }
 
 func isCheckpoint(name string) bool { return strings.Contains(name, "checkpoint") }
 
@@ -65,8 +69,8 @@ func (r *run) armTrigger(s Step) {
 }
 
 // crashHook returns a node's clustertest.Node.CrashAt.
-func (r *run) crashHook(n *clustertest.Node) func(vfs.Op, string) clustertest.Crash {
-	return func(op vfs.Op, name string) clustertest.Crash {
+func (r *run) crashHook(n *clustertest.Node) func(vfstest.Op, string) clustertest.Crash {
+	return func(op vfstest.Op, name string) clustertest.Crash {
 		t := r.triggers.due(n, op, name)
 		if t == nil {
 			return clustertest.NoCrash
@@ -104,7 +108,7 @@ func (ts *triggers) locked(fn func()) {
 }
 
 // due counts a file operation, and returns the trigger that it sets off, or nil.
-func (ts *triggers) due(n *clustertest.Node, op vfs.Op, name string) *trigger {
+func (ts *triggers) due(n *clustertest.Node, op vfstest.Op, name string) *trigger {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	for i, t := range ts.armed {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/kalda/kalda/internal/disk/sidefile"
 	"github.com/kalda/kalda/internal/disk/survey"
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/znode"
 	"github.com/kalda/kalda/internal/kafka/storage"
 	"github.com/kalda/kalda/internal/testing/clustertest"
@@ -98,7 +98,7 @@ func (f fixture) crashAtEveryStep(n *clustertest.Node, o options, seeds ...uint6
 	for _, seed := range seeds {
 		for count, done := 0, false; !done; count++ {
 			restore()
-			disk, faulty := vfs.NewFaults(n.Disk), o
+			disk, faulty := vfstest.NewFaults(n.Disk), o
 			disk.HaltAfter(count)
 			faulty.fs = disk
 			done = f.run(n, faulty) == nil

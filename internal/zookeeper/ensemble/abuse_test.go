@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
@@ -110,11 +111,11 @@ func TestLargeRepliesBehindAWrite(t *testing.T) {
 // with such an xid is not.
 func TestWritesWithReservedXidsAreThrottled(t *testing.T) {
 	const limit = 20
-	faults := vfs.NewFaults(vfs.NewMem())
+	faults := vfstest.NewFaults(vfs.NewMem())
 	s := serveOnFS(t, faults, fmt.Sprint("-Dzookeeper.globalOutstandingLimit=", limit))
 	c := session(t, s)
-	faults.Watch(func(_ int, op vfs.Op, _ string) {
-		if op == vfs.OpSync {
+	faults.Watch(func(_ int, op vfstest.Op, _ string) {
+		if op == vfstest.OpSync {
 			time.Sleep(3 * time.Millisecond)
 		}
 	})

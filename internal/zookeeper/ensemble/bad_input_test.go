@@ -17,6 +17,7 @@ import (
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/core/ztree"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/testing/long"
 	"github.com/kalda/kalda/internal/zookeeper/ensemble"
@@ -390,10 +391,10 @@ func watches(s *ensemble.Server) int {
 func TestFullDisk(t *testing.T) {
 	for nth := 1; nth < 12; nth += 3 {
 		disk := vfs.NewMem()
-		faults := vfs.NewFaults(disk)
+		faults := vfstest.NewFaults(disk)
 		s := serveOnFS(t, faults, "-Dzookeeper.snapCount=100000")
 		c := session(t, s)
-		faults.Fail(vfs.OpWrite, "log.", nth, vfs.Fault{Err: syscall.ENOSPC, Short: 40, Forever: true})
+		faults.Fail(vfstest.OpWrite, "log.", nth, vfstest.Fault{Err: syscall.ENOSPC, Short: 40, Forever: true})
 		acked := 0
 		for ; ; acked++ {
 			if _, code, err := c.create(fmt.Sprintf("/n%d", acked), 0, "x"); err != nil {
@@ -431,9 +432,9 @@ func TestFullDisk(t *testing.T) {
 // replace.
 func TestNoRoomForASnapshot(t *testing.T) {
 	disk := vfs.NewMem()
-	faults := vfs.NewFaults(disk)
+	faults := vfstest.NewFaults(disk)
 	s := serveOnFS(t, faults, "-Dzookeeper.snapCount=10")
-	faults.Fail(vfs.OpWrite, "snapshot.", 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
+	faults.Fail(vfstest.OpWrite, "snapshot.", 1, vfstest.Fault{Err: syscall.ENOSPC, Forever: true})
 	c := session(t, s)
 	for i := range 100 {
 		if _, code, err := c.create(fmt.Sprintf("/n%d", i), 0, "x"); err != nil || code != jute.OK {

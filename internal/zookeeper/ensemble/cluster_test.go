@@ -15,6 +15,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/transport/memnet"
 	"github.com/kalda/kalda/internal/zookeeper/admin"
@@ -38,7 +39,7 @@ type member struct {
 	dir     string
 	flags   string // for the JVM
 	disk    *vfs.Mem
-	faults  *vfs.Faults
+	faults  *vfstest.Faults
 	sockets faultySockets // applies from the next start on
 }
 
@@ -109,7 +110,7 @@ func (m *member) tryStart() error {
 	if err != nil {
 		return err
 	}
-	m.faults = vfs.NewFaults(m.disk)
+	m.faults = vfstest.NewFaults(m.disk)
 	log := slog.New(slog.NewTextHandler(lockedWriter{&m.c.logMu, &m.c.log}, nil)).With("host", m.name)
 	m.sockets.Network = m.c.net.Host(m.name)
 	m.Server, err = Start(m.c.t.Context(), Options{Config: cfg, Log: log, FS: m.faults, Network: m.sockets})
@@ -148,8 +149,8 @@ func (m *member) loseUnsyncedData() {
 // stallDisk blocks the syncs of the log until resume is called.
 func (m *member) stallDisk() (resume func()) {
 	gate := make(chan struct{})
-	m.faults.Watch(func(_ int, op vfs.Op, name string) {
-		if op == vfs.OpSync && strings.Contains(name, "/log.") {
+	m.faults.Watch(func(_ int, op vfstest.Op, name string) {
+		if op == vfstest.OpSync && strings.Contains(name, "/log.") {
 			<-gate
 		}
 	})

@@ -21,6 +21,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/disk/zklog"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/transport/porttest"
@@ -84,7 +85,7 @@ func checkCreated(t *testing.T, s *Server, acked, asked int) int {
 // Afterwards the acknowledged writes are there, and the server accepts more.
 func TestPowerCut(t *testing.T) {
 	history := []string{"snapCount=6", "txnLogSizeLimitInKb=2", "preAllocSize=4"}
-	all := vfs.NewFaults(vfs.NewMem())
+	all := vfstest.NewFaults(vfs.NewMem())
 	s := serveOn(t, all, testConfig(t, "/d", history...))
 	createUntilFailure(s.Addr(), 0, 30)
 	if err := s.Stop(); err != nil {
@@ -97,7 +98,7 @@ func TestPowerCut(t *testing.T) {
 	}
 	for cut := first; cut < total; cut += step {
 		mem := vfs.NewMem()
-		faults := vfs.NewFaults(mem)
+		faults := vfstest.NewFaults(mem)
 		faults.HaltAfter(cut)
 		acked, asked := 0, 0
 		if s, err := startOn(faults, testConfig(t, "/d", history...)); err == nil {
@@ -126,16 +127,16 @@ func startOn(fs vfs.FS, cfg *zoocfg.Config) (*Server, error) {
 // disk, and the acknowledged ones are there after a restart.
 func TestDiskFails(t *testing.T) {
 	for name, f := range map[string]struct {
-		op  vfs.Op
+		op  vfstest.Op
 		err error
 	}{
-		"full":      {vfs.OpWrite, syscall.ENOSPC},
-		"broken":    {vfs.OpWrite, syscall.EIO},
-		"lost sync": {vfs.OpSync, syscall.EIO},
+		"full":      {vfstest.OpWrite, syscall.ENOSPC},
+		"broken":    {vfstest.OpWrite, syscall.EIO},
+		"lost sync": {vfstest.OpSync, syscall.EIO},
 	} {
 		t.Run(name, func(t *testing.T) {
 			mem := vfs.NewMem()
-			faults := vfs.NewFaults(mem)
+			faults := vfstest.NewFaults(mem)
 			var log bytes.Buffer
 			var mu sync.Mutex
 			s, err := Start(context.Background(), Options{
@@ -144,7 +145,7 @@ func TestDiskFails(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			faults.Fail(f.op, "log.", 12, vfs.Fault{Err: f.err, Short: 20, Forever: true})
+			faults.Fail(f.op, "log.", 12, vfstest.Fault{Err: f.err, Short: 20, Forever: true})
 			acked, asked := createUntilFailure(s.Addr(), 0, 1000)
 			if err := <-s.Fatal(); !errors.Is(err, f.err) {
 				t.Error("the reason is", err)

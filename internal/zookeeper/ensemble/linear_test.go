@@ -17,6 +17,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/testing/long"
 	"github.com/kalda/kalda/internal/zookeeper/ensemble"
@@ -263,7 +264,7 @@ func (w *workload) settle(at time.Duration) (lost int) {
 // powerCut is a server in this process, on a disk in memory that loses what wasn't synced.
 type powerCut struct {
 	disk   *vfs.Mem
-	faults *vfs.Faults
+	faults *vfstest.Faults
 	rand   *rand.Rand
 	server *ensemble.Server
 }
@@ -274,7 +275,7 @@ func (p *powerCut) start() (string, error) {
 		return "", err
 	}
 	cfg.ClientAddr = "127.0.0.1:0"
-	p.faults = vfs.NewFaults(p.disk)
+	p.faults = vfstest.NewFaults(p.disk)
 	p.server, err = ensemble.Start(context.Background(), ensemble.Options{
 		Config: cfg, FS: p.faults, Log: slog.New(slog.DiscardHandler),
 	})

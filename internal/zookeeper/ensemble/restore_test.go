@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/disk/zklog"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/zkclient"
@@ -199,7 +200,7 @@ func snapshotOf(t *testing.T, s *ensemble.Server) []byte {
 // writes after the failure.
 func TestRestore_Fails(t *testing.T) {
 	snapshot := snapshotOf(t, serveOnFS(t, vfs.NewMem(), ""))
-	disk := vfs.NewFaults(vfs.NewMem())
+	disk := vfstest.NewFaults(vfs.NewMem())
 	s := serveOnFS(t, disk, "")
 	c := session(t, s)
 	create := func(path string) {
@@ -209,7 +210,7 @@ func TestRestore_Fails(t *testing.T) {
 		}
 	}
 	create("/before")
-	disk.Fail(vfs.OpSyncDir, "", 1, vfs.Fault{Err: syscall.EIO})
+	disk.Fail(vfstest.OpSyncDir, "", 1, vfstest.Fault{Err: syscall.EIO})
 	if _, err := s.Restore(bytes.NewReader(snapshot)); !errors.Is(err, syscall.EIO) {
 		t.Fatal(err)
 	}

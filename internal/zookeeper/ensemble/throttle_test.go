@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
@@ -96,18 +97,18 @@ func ask(t *testing.T, s *Server, word string) string {
 // slowDisk is a disk on which, after stall, the next sync of a log closes began and waits for resume to be
 // closed.
 type slowDisk struct {
-	*vfs.Faults
+	*vfstest.Faults
 	began, resume chan struct{}
 }
 
 func newSlowDisk() *slowDisk {
-	return &slowDisk{vfs.NewFaults(vfs.NewMem()), make(chan struct{}), make(chan struct{})}
+	return &slowDisk{vfstest.NewFaults(vfs.NewMem()), make(chan struct{}), make(chan struct{})}
 }
 
 func (d *slowDisk) stall() {
 	var once sync.Once
-	d.Watch(func(_ int, op vfs.Op, name string) {
-		if op == vfs.OpSync && strings.Contains(name, "/log.") {
+	d.Watch(func(_ int, op vfstest.Op, name string) {
+		if op == vfstest.OpSync && strings.Contains(name, "/log.") {
 			once.Do(func() {
 				close(d.began)
 				<-d.resume

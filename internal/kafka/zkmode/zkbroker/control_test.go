@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/format/znode"
@@ -122,7 +122,7 @@ func TestFullDisk_HandsOverAndReturns(t *testing.T) {
 	run(t, 2, func(t *testing.T, c *clustertest.Cluster) {
 		c.CreateTopicOn("t", []int32{1, 2})
 		c.Produce("t", 0, "a")
-		c.Node(1).Faults().Fail(vfs.OpWrite, "/data", 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
+		c.Node(1).Faults().Fail(vfstest.OpWrite, "/data", 1, vfstest.Fault{Err: syscall.ENOSPC, Forever: true})
 		c.Produce("t", 0, "b")
 		c.AwaitISR("t", 0, 2)
 		c.Node(1).Faults().Clear()
@@ -140,7 +140,7 @@ func TestFullDisk_LastInSyncReplicaHandsOverOnceAnotherHasJoined(t *testing.T) {
 		c.Produce("t", 0, "a")
 		c.Node(2).Stop()
 		c.AwaitISR("t", 0, 1)
-		c.Node(1).Faults().Fail(vfs.OpWrite, "/data", 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
+		c.Node(1).Faults().Fail(vfstest.OpWrite, "/data", 1, vfstest.Fault{Err: syscall.ENOSPC, Forever: true})
 		refused := c.Producer(kgo.RecordDeliveryTimeout(time.Minute), kgo.DisableIdempotentWrite())
 		if refused.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr() == nil {
 			t.Fatal("a full disk took a record")

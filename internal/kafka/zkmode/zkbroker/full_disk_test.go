@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/testing/clustertest"
 )
 
@@ -108,7 +109,7 @@ func TestFailedDisk_DoesNotHoldUpDeleteRecords(t *testing.T) {
 	run(t, 2, func(t *testing.T, c *clustertest.Cluster) {
 		c.CreateTopicOn("t", []int32{1, 2})
 		c.Produce("t", 0, "a")
-		c.Node(2).Faults().Fail(vfs.OpWrite, "/data", 1, vfs.Fault{Err: syscall.EIO, Forever: true})
+		c.Node(2).Faults().Fail(vfstest.OpWrite, "/data", 1, vfstest.Fault{Err: syscall.EIO, Forever: true})
 		c.Produce("t", 0, "b")
 		deleteRecordsBefore(t, c, 2, 1)
 		wantValues(t, c, "t", "b")

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/znode"
 	"github.com/kalda/kalda/internal/testing/clustertest"
 )
@@ -29,7 +30,7 @@ func runWithUnreadableTopicID(t *testing.T, whileStopped, check func(*testing.T,
 					n.Stop()
 					whileStopped(t, c)
 					n.Launch()
-					n.Faults().Fail(vfs.OpOpen, topicIDFile, nth, vfs.Fault{Err: errno})
+					n.Faults().Fail(vfstest.OpOpen, topicIDFile, nth, vfstest.Fault{Err: errno})
 					must(t, n.AwaitStarted())
 					time.Sleep(time.Minute)
 					if errno == syscall.EIO && !n.Running() { // Its only directory has failed.
@@ -82,7 +83,7 @@ func TestUnreadableTopicID_IsReadAgainWhenDescriptorsAreFree(t *testing.T) {
 		c.Produce("t", 0, "a")
 		n.Stop()
 		n.Launch()
-		n.Faults().Fail(vfs.OpOpen, topicIDFile, 3, vfs.Fault{Err: syscall.ENFILE, Forever: true})
+		n.Faults().Fail(vfstest.OpOpen, topicIDFile, 3, vfstest.Fault{Err: syscall.ENFILE, Forever: true})
 		time.Sleep(2 * time.Minute)
 		n.Faults().ClearRules()
 		must(t, n.AwaitStarted())

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/testing/explorer/search"
 	"github.com/kalda/kalda/internal/transport/memnet"
 )
@@ -73,13 +74,13 @@ type trigger struct {
 }
 
 // triggerEvents recognize the file operations that a trigger counts.
-var triggerEvents = map[string]func(op vfs.Op, name string) bool{
-	"any":      func(vfs.Op, string) bool { return true },
-	"log":      func(_ vfs.Op, name string) bool { return isLog(name) },
-	"snapshot": func(_ vfs.Op, name string) bool { return strings.Contains(name, "snapshot") },
-	"epoch":    func(_ vfs.Op, name string) bool { return strings.Contains(name, "Epoch") },
-	"truncate": func(op vfs.Op, name string) bool {
-		return op == vfs.OpTruncate || strings.Contains(name, "superseded")
+var triggerEvents = map[string]func(op vfstest.Op, name string) bool{
+	"any":      func(vfstest.Op, string) bool { return true },
+	"log":      func(_ vfstest.Op, name string) bool { return isLog(name) },
+	"snapshot": func(_ vfstest.Op, name string) bool { return strings.Contains(name, "snapshot") },
+	"epoch":    func(_ vfstest.Op, name string) bool { return strings.Contains(name, "Epoch") },
+	"truncate": func(op vfstest.Op, name string) bool {
+		return op == vfstest.OpTruncate || strings.Contains(name, "superseded")
 	},
 }
 
@@ -94,7 +95,7 @@ func (r *run) armTrigger(s search.Step) {
 }
 
 // fireTrigger is called before each file operation, and reports whether the process has crashed in it.
-func (r *run) fireTrigger(s *server, p *process, op vfs.Op, name string) bool {
+func (r *run) fireTrigger(s *server, p *process, op vfstest.Op, name string) bool {
 	if p.alive.Err() != nil {
 		return true
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/transport/memnet"
 	"github.com/kalda/kalda/internal/zookeeper/admin"
@@ -99,8 +100,8 @@ func (r *run) launch(servers []*server) {
 		var running context.Context
 		p.alive, p.die = context.WithCancel(context.Background())
 		running, p.stop = context.WithCancel(context.Background())
-		disk := vfs.NewFaults(s.disk)
-		disk.HaltWhen(func(op vfs.Op, name string) bool { return r.fireTrigger(s, p, op, name) })
+		disk := vfstest.NewFaults(s.disk)
+		disk.HaltWhen(func(op vfstest.Op, name string) bool { return r.fireTrigger(s, p, op, name) })
 		s.process = p
 		options := ensemble.Options{
 			Config: config, Network: p.host, FS: slowFS{disk, s, p.alive},

@@ -1,12 +1,14 @@
-package vfs
+package vfstest
 
 import (
 	"errors"
 	"testing"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
 )
 
 func TestHaltWhenStopsAtTheOperationAndOutlastsClearRules(t *testing.T) {
-	f := NewFaults(NewMem())
+	f := NewFaults(vfs.NewMem())
 	f.HaltWhen(func(_ Op, name string) bool { return name == "/second" })
 	for _, tc := range []struct {
 		dir  string

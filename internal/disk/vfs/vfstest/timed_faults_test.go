@@ -1,4 +1,4 @@
-package vfs
+package vfstest
 
 import (
 	"errors"
@@ -6,11 +6,13 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
 )
 
 func TestAHaltFailsASlowSync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFaults(NewMem())
+		f := NewFaults(vfs.NewMem())
 		f.DelaySyncs("", time.Minute)
 		time.AfterFunc(time.Second, func() { f.HaltAfter(0) })
 		began := time.Now()
@@ -22,7 +24,7 @@ func TestAHaltFailsASlowSync(t *testing.T) {
 
 func TestAFaultExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFaults(NewMem())
+		f := NewFaults(vfs.NewMem())
 		f.Fail(OpAny, "", 1, Fault{Err: syscall.EIO, Forever: true, Expires: time.Now().Add(time.Second)})
 		during := f.SyncDir("/")
 		time.Sleep(time.Second)

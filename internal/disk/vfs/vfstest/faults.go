@@ -1,4 +1,5 @@
-package vfs
+// Package vfstest injects scripted errors, stalls and slow syncs into a vfs.FS, for tests.
+package vfstest
 
 import (
 	"errors"
@@ -10,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
 )
 
 // ErrHalted is the error of every operation once a Faults has halted, which simulates a machine that is off.
@@ -18,7 +21,7 @@ var ErrHalted = errors.New("halted")
 // Op is a kind of operation into which a fault can be injected.
 type Op string
 
-// The operations of FS and File.
+// The operations of vfs.FS and vfs.File.
 const (
 	OpAny      Op = "" // in a rule, matches every operation
 	OpOpen     Op = "open"
@@ -39,7 +42,8 @@ type Fault struct {
 	Err     error // the error to return, such as syscall.EIO or syscall.ENOSPC
 	Short   int   // the number of bytes that a write writes before it fails
 	Forever bool  // The fault also applies to every later operation that matches.
-	// Until blocks an operation of FS until the channel is closed, while others continue. Err may then be nil.
+	// Until blocks an operation of vfs.FS until the channel is closed, while others continue. Err may then be
+	// nil.
 	Until <-chan struct{}
 	// Expires, if set, is when the fault passes.
 	Expires time.Time
@@ -48,7 +52,7 @@ type Fault struct {
 // Faults wraps a file system and injects scripted faults. It counts the mutating operations, which are all
 // but OpRead, OpStat and OpReadDir.
 type Faults struct {
-	base      FS
+	base      vfs.FS
 	syncDelay atomic.Pointer[syncDelay]
 
 	mu       sync.Mutex
@@ -68,7 +72,7 @@ type faultRule struct {
 }
 
 // NewFaults wraps fsys, initially without any faults.
-func NewFaults(fsys FS) *Faults { return &Faults{base: fsys} }
+func NewFaults(fsys vfs.FS) *Faults { return &Faults{base: fsys} }
 
 // Fail injects a fault into the nth operation of kind op on a name that contains part. nth is 1 for the next.
 func (f *Faults) Fail(op Op, part string, nth int, fault Fault) {
@@ -173,8 +177,8 @@ func (f *Faults) injectFault(op Op, name string) error {
 	return &fs.PathError{Op: string(op), Path: name, Err: fault.Err}
 }
 
-// OpenFile implements FS.
-func (f *Faults) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
+// OpenFile implements vfs.FS.
+func (f *Faults) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
 	if err := f.injectFault(OpOpen, name); err != nil {
 		return nil, err
 	}
@@ -185,27 +189,27 @@ func (f *Faults) OpenFile(name string, flag int, perm fs.FileMode) (File, error)
 	return &faultyFile{File: u, f: f, name: name}, nil
 }
 
-// Rename implements FS.
+// Rename implements vfs.FS.
 func (f *Faults) Rename(from, to string) error {
 	return runUnlessError(f.injectFault(OpRename, from), func() error { return f.base.Rename(from, to) })
 }
 
-// Remove implements FS.
+// Remove implements vfs.FS.
 func (f *Faults) Remove(name string) error {
 	return runUnlessError(f.injectFault(OpRemove, name), func() error { return f.base.Remove(name) })
 }
 
-// RemoveAll implements FS.
+// RemoveAll implements vfs.FS.
 func (f *Faults) RemoveAll(name string) error {
 	return runUnlessError(f.injectFault(OpRemove, name), func() error { return f.base.RemoveAll(name) })
 }
 
-// MkdirAll implements FS.
+// MkdirAll implements vfs.FS.
 func (f *Faults) MkdirAll(name string, perm fs.FileMode) error {
 	return runUnlessError(f.injectFault(OpMkdir, name), func() error { return f.base.MkdirAll(name, perm) })
 }
 
-// ReadDir implements FS.
+// ReadDir implements vfs.FS.
 func (f *Faults) ReadDir(name string) ([]fs.DirEntry, error) {
 	if err := f.injectFault(OpReadDir, name); err != nil {
 		return nil, err
@@ -213,7 +217,7 @@ func (f *Faults) ReadDir(name string) ([]fs.DirEntry, error) {
 	return f.base.ReadDir(name)
 }
 
-// Stat implements FS.
+// Stat implements vfs.FS.
 func (f *Faults) Stat(name string) (fs.FileInfo, error) {
 	if err := f.injectFault(OpStat, name); err != nil {
 		return nil, err
@@ -221,18 +225,18 @@ func (f *Faults) Stat(name string) (fs.FileInfo, error) {
 	return f.base.Stat(name)
 }
 
-// Chmod implements FS.
+// Chmod implements vfs.FS.
 func (f *Faults) Chmod(name string, perm fs.FileMode) error { return f.base.Chmod(name, perm) }
 
-// Chtime implements FS.
+// Chtime implements vfs.FS.
 func (f *Faults) Chtime(name string, modified time.Time) error { return f.base.Chtime(name, modified) }
 
-// SyncDir implements FS.
+// SyncDir implements vfs.FS.
 func (f *Faults) SyncDir(name string) error {
 	return f.runSync(OpSyncDir, name, func() error { return f.base.SyncDir(name) })
 }
 
-// Lock implements FS.
+// Lock implements vfs.FS.
 func (f *Faults) Lock(name string) (io.Closer, error) {
 	if err := f.injectFault(OpOpen, name); err != nil {
 		return nil, err
@@ -240,10 +244,10 @@ func (f *Faults) Lock(name string) (io.Closer, error) {
 	return f.base.Lock(name)
 }
 
-// Boot implements FS.
+// Boot implements vfs.FS.
 func (f *Faults) Boot() string { return f.base.Boot() }
 
-// Space implements FS.
+// Space implements vfs.FS.
 func (f *Faults) Space(name string) (total, usable int64) { return f.base.Space(name) }
 
 func runUnlessError(err error, fn func() error) error {
@@ -254,7 +258,7 @@ func runUnlessError(err error, fn func() error) error {
 }
 
 type faultyFile struct {
-	File
+	vfs.File
 	f    *Faults
 	name string
 }
