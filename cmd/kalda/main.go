@@ -7,8 +7,6 @@ import (
 
 	"github.com/kalda/kalda/internal/tool"
 	"github.com/kalda/kalda/internal/tool/cli"
-	_ "github.com/kalda/kalda/internal/tool/earlyinit" // It acts before the libraries are initialized.
-	_ "github.com/kalda/kalda/internal/tool/firstgc"   // It acts while the libraries are initialized.
 	"github.com/kalda/kalda/internal/tool/serve"
 )
 

@@ -6,7 +6,6 @@ import (
 
 	validator "github.com/santhosh-tekuri/jsonschema/v6"
 
-	"github.com/kalda/kalda/internal/registry/metaschemas"
 	"github.com/kalda/kalda/internal/registry/schema"
 )
 
@@ -51,7 +50,6 @@ func compile(source schema.Source) (*compiled, error) {
 
 func compileFrom(l *loader) (*compiled, error) {
 	c := &compiled{terms: map[*validator.Schema]*term{}}
-	metaschemas.Compile()
 	compiler := validator.NewCompiler()
 	compiler.DefaultDraft(validator.Draft7)
 	compiler.UseLoader(l)

@@ -91,12 +91,6 @@ func importNames(f *ast.File) map[string]string {
 	return names
 }
 
-// mayHaveInit lists the files whose work cannot wait for main.
-var mayHaveInit = map[string]bool{
-	"internal/tool/earlyinit/earlyinit.go": true,
-	"internal/tool/firstgc/firstgc.go":     true,
-}
-
 // checkStart: the node starts in milliseconds, and so does each tool, so nothing runs before main.
 func checkStart(r *repo) (out []complaint) {
 	for _, s := range r.production() {
@@ -104,7 +98,7 @@ func checkStart(r *repo) (out []complaint) {
 		for _, d := range s.ast.Decls {
 			switch d := d.(type) {
 			case *ast.FuncDecl:
-				if d.Recv == nil && d.Name.Name == "init" && !mayHaveInit[s.path] {
+				if d.Recv == nil && d.Name.Name == "init" {
 					out = append(out, r.at(s, d, "init runs at every start: call it from where it is needed"))
 				}
 			case *ast.GenDecl:
