@@ -16,6 +16,8 @@ var rules = []struct {
 	{"PublicAPI", checkPublicAPI},
 	{"CoresArePure", checkCores},
 	{"NoWorkAtStart", checkStart},
+	{"NoTestCodeInTheProduct", checkTestCode},
+	{"NoLinknames", checkLinknames},
 	{"NoRawSyscalls", checkRawSyscalls},
 	{"SettingsAreDeclared", checkSettings},
 	{"PackageComments", checkPackageComments},
