@@ -254,7 +254,7 @@ func (c *Core) advanceHighWatermark() {
 	}
 	slices.Sort(endOffsets)
 	majorityEnd := endOffsets[len(endOffsets)-1-len(endOffsets)/2]
-	if majorityEnd <= c.leaderState.epochStart && c.cfg.InjectedBug != BugCommitOldEpochs {
+	if majorityEnd <= c.leaderState.epochStart {
 		return
 	}
 	if majorityEnd > c.hw {
@@ -293,10 +293,6 @@ func (c *Core) updateReplica(fetch *FetchRequest) *replicaState {
 		r.key = k
 		delete(c.leaderState.observers, k)
 		c.markVoterActive(k)
-		if c.cfg.InjectedBug == BugFetchConfirmsRead {
-			c.lastRequestID++
-			r.confirmedRequestID = c.lastRequestID
-		}
 	} else if r == nil {
 		r = &replicaState{key: k}
 		c.expireObservers()

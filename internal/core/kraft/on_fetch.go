@@ -188,7 +188,7 @@ func (c *Core) mayFetch() bool {
 }
 
 func (c *Core) awaitsSync() bool {
-	return c.syncedEnd < c.log.End && c.cfg.InjectedBug != BugFetchBeforeSync
+	return c.syncedEnd < c.log.End
 }
 
 func (c *Core) sendFetch(to ID, at Endpoint) {

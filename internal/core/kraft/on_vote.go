@@ -69,7 +69,7 @@ func (c *Core) canGrantVote(r *VoteRequest) bool {
 		return logUpToDate && !(c.role == Follower && c.fetchedFromLeader)
 	case c.role != Unattached && c.role != Prospective:
 		return false
-	case c.votedFor.ID != NoID && c.cfg.InjectedBug != BugForgetVote:
+	case c.votedFor.ID != NoID:
 		return voterMatches(&Voter{ReplicaKey: c.votedFor}, r.Candidate)
 	}
 	return c.leader == NoID && logUpToDate

@@ -67,9 +67,6 @@ func (c *Core) trackPipeline(replica *replicaState, r *FetchRequest) Offset {
 	p.PipelineRequest, p.window = *r.Pipeline, int64(r.MaxBytes)
 	p.acknowledged = max(p.acknowledged, r.Offset)
 	p.sent = max(p.sent, r.Offset)
-	if c.cfg.InjectedBug == BugSentCountsAsAcknowledged {
-		return p.sent
-	}
 	return p.acknowledged
 }
 

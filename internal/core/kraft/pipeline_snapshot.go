@@ -51,11 +51,7 @@ func (c *Core) onPipelinedChunk(request pipelinedRequest, r *FetchSnapshotRespon
 	}
 	c.adaptWindow(request.id, len(r.Data), c.now.Sub(request.sentAt))
 	c.pipeline.stallAt = c.now.Add(c.cfg.FetchWait)
-	if c.cfg.InjectedBug == BugChunksInArrivalOrder {
-		s.early[d.position] = r.Data
-	} else {
-		s.early[r.Position] = r.Data
-	}
+	s.early[r.Position] = r.Data
 	for s.early[d.position] != nil {
 		data := s.early[d.position]
 		delete(s.early, d.position)

@@ -108,21 +108,6 @@ type Batch struct {
 	Control    []Control
 }
 
-// InjectedBug selects a deliberate bug, so that a test can show that the simulation finds such bugs.
-type InjectedBug uint8
-
-// These are the bugs that can be injected. Only the simulation's own test sets one.
-const (
-	NoBug                       InjectedBug = iota
-	BugCommitOldEpochs                      // A leader commits records of earlier epochs (Raft's figure 8).
-	BugForgetVote                           // A voter votes more than once in an epoch.
-	BugFetchBeforeSync                      // A follower acknowledges records that it has not synced.
-	BugConcurrentVoterChanges               // A voter set is appended before the previous one is committed.
-	BugFetchConfirmsRead                    // A fetch that arrives after a read counts as proof of leadership.
-	BugSentCountsAsAcknowledged             // A leader commits what it has only sent into a pipeline.
-	BugChunksInArrivalOrder                 // A follower writes the chunks of a snapshot as they arrive.
-)
-
 // Config is a replica's identity and settings. All timeouts must be positive.
 type Config struct {
 	Self             Key
@@ -160,8 +145,7 @@ type Config struct {
 	// appends nothing until it gets the input CommittedBatchVerified.
 	CommittedBeforeRestart EpochEnd
 
-	Seed        uint64
-	InjectedBug InjectedBug
+	Seed uint64
 }
 
 // DiskState is the state that the driver has read from disk. Control is in log order. The control records of

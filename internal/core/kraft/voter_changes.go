@@ -69,7 +69,6 @@ func (c *Core) checkChangeAllowed(k Key, minVersion int16) refusal {
 		return refuse(kerr.InvalidRequest, "A voter needs a node id and a directory id.")
 	case c.voterHistory.kraftVersion() < minVersion:
 		return refuse(kerr.UnsupportedVersion, "The voters are static. Upgrade the feature kraft.version to 1 first.")
-	case c.cfg.InjectedBug == BugConcurrentVoterChanges:
 	case !c.leaderState.committedInEpoch:
 		return refuse(kerr.RequestTimedOut, "The leader has not committed a record of its epoch yet.")
 	case c.leaderState.transfer != nil:

@@ -25,7 +25,6 @@ type KRaft struct {
 	Pipelined    bool          // followers keep several fetches in flight, and writes come in bursts
 	Faults       bool          // crashes, partitions, loss, duplicates, clock jumps
 	Time         time.Duration // how long there are faults; then the cluster must heal
-	Canary       kraft.InjectedBug
 
 	*world
 	nodes      []*kraftNode
@@ -152,7 +151,7 @@ func (k *KRaft) coreConfig(id kraft.ID, voters []kraft.Voter) kraft.Config {
 		Endpoints:       []kraft.Endpoint{endpoint(id)},
 		ElectionTimeout: time.Second, ElectionBackoffMax: time.Second, FetchTimeout: 2 * time.Second,
 		FetchWait: 500 * time.Millisecond, RequestTimeout: 2 * time.Second, RetryBackoff: 20 * time.Millisecond,
-		FetchMaxBytes: 4096, FetchSnapshotMaxBytes: 300, Seed: k.Seed, InjectedBug: k.Canary,
+		FetchMaxBytes: 4096, FetchSnapshotMaxBytes: 300, Seed: k.Seed,
 	}
 	if k.Library {
 		c.CommitNoticeDelay = 5 * time.Millisecond

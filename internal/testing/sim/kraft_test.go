@@ -5,8 +5,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kalda/kalda/internal/core/kraft"
-	"github.com/kalda/kalda/internal/testing/long"
+	"github.com/kalda/kalda/internal/testing/explorer/search"
+)
+
+const (
+	canaryPatches  = "testdata/canaries/*.patch"
+	repositoryRoot = "../../.."
 )
 
 var (
@@ -48,6 +52,11 @@ func run(t *testing.T, seed uint64) *KRaft {
 	return k
 }
 
+// TestCanary, behind the build tag long, needs the patches to match the code.
+func TestCanariesApply(t *testing.T) {
+	search.CheckCanaries(t, canaryPatches, repositoryRoot)
+}
+
 // TestSameSeedSameRun: what a failure prints must be enough to repeat it.
 func TestSameSeedSameRun(t *testing.T) {
 	a, b := scenario(4), scenario(4)
@@ -59,31 +68,5 @@ func TestSameSeedSameRun(t *testing.T) {
 	}
 	if a.seq != b.seq || a.describe() != b.describe() {
 		t.Errorf("%d events, then %d:%s\n%s", a.seq, b.seq, a.describe(), b.describe())
-	}
-}
-
-// TestCanary plants bugs. A simulation that doesn't find them is broken.
-func TestCanary(t *testing.T) {
-	long.Test(t)
-	for name, bug := range map[string]kraft.InjectedBug{
-		"a follower acknowledges before its sync":      kraft.BugFetchBeforeSync,
-		"a second vote is given in an epoch":           kraft.BugForgetVote,
-		"an old epoch's records count as a majority's": kraft.BugCommitOldEpochs,
-		"two changes of the voters overlap":            kraft.BugConcurrentVoterChanges,
-		"a delayed fetch confirms a read":              kraft.BugFetchConfirmsRead,
-		"what a pipeline was sent counts as stored":    kraft.BugSentCountsAsAcknowledged,
-		"chunks are written in the order of arrival":   kraft.BugChunksInArrivalOrder,
-	} {
-		t.Run(name, func(t *testing.T) {
-			for seed := uint64(1); seed <= 300; seed++ {
-				k := scenario(seed)
-				k.Canary = bug
-				if err := k.Run(); err != nil {
-					t.Logf("seed %d: %.80s", seed, err)
-					return
-				}
-			}
-			t.Error("not found")
-		})
 	}
 }
