@@ -165,12 +165,12 @@ func (b *imageBuilder) applyClusterRecord(m record.Metadata) error {
 }
 
 // writableMap copies the map that p points to, once per builder, so that writes do not change earlier images.
-func writableMap[V any](b *imageBuilder, p **sortedmap.Map[V]) *sortedmap.Map[V] {
+func writableMap[V any](b *imageBuilder, p **sortedmap.Field[V]) *sortedmap.Map[V] {
 	if _, ok := b.copied[p]; !ok {
-		*p = (*p).Copy()
+		*p = sortedmap.CopyField(*p)
 		b.copied[p] = struct{}{}
 	}
-	return *p
+	return sortedmap.Of(*p)
 }
 
 func (b *imageBuilder) applyBeginTransaction() error {

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/core/sortedmap"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
@@ -10,7 +11,7 @@ func (i *Image) ACLIndex() *acl.Index { return i.aclIndex }
 
 // Token returns a delegation token, or nil if there is none with that id. It must not be changed.
 func (i *Image) Token(id string) *record.DelegationToken {
-	t, _ := i.tokens.Get(id)
+	t, _ := sortedmap.Of(i.tokens).Get(id)
 	return t
 }
 

@@ -17,17 +17,17 @@ type Image struct {
 	Timestamp int64 // The append time of that record's batch, in Unix ms.
 
 	features      map[string]int16
-	brokers       *sortedmap.Map[*Broker]
-	controllers   *sortedmap.Map[*Controller]
-	topics        *sortedmap.Map[*Topic]
-	topicIDs      *sortedmap.Map[*Topic] // The key is the bytes of the id.
-	collisionKeys *sortedmap.Map[string] // It maps a collisionKey to the topic's name.
-	configs       *sortedmap.Map[*resourceConfig]
-	quotas        *sortedmap.Map[*record.ClientQuota]
-	acls          *sortedmap.Map[*record.AccessControlEntry]
+	brokers       *sortedmap.Field[*Broker]
+	controllers   *sortedmap.Field[*Controller]
+	topics        *sortedmap.Field[*Topic]
+	topicIDs      *sortedmap.Field[*Topic] // The key is the bytes of the id.
+	collisionKeys *sortedmap.Field[string] // It maps a collisionKey to the topic's name.
+	configs       *sortedmap.Field[*resourceConfig]
+	quotas        *sortedmap.Field[*record.ClientQuota]
+	acls          *sortedmap.Field[*record.AccessControlEntry]
 	aclIndex      *acl.Index
-	scram         *sortedmap.Map[*record.UserScramCredential]
-	tokens        *sortedmap.Map[*record.DelegationToken]
+	scram         *sortedmap.Field[*record.UserScramCredential]
+	tokens        *sortedmap.Field[*record.DelegationToken]
 
 	nextProducerID   int64 // It is 0 until the first block is allocated.
 	zkMigrationState int8
@@ -53,17 +53,17 @@ func Empty() *Image {
 	return &Image{
 		Offset: -1, Epoch: -1,
 		features:      map[string]int16{},
-		brokers:       &sortedmap.Map[*Broker]{},
-		controllers:   &sortedmap.Map[*Controller]{},
-		topics:        &sortedmap.Map[*Topic]{},
-		topicIDs:      &sortedmap.Map[*Topic]{},
-		collisionKeys: &sortedmap.Map[string]{},
-		configs:       &sortedmap.Map[*resourceConfig]{},
-		quotas:        &sortedmap.Map[*record.ClientQuota]{},
-		acls:          &sortedmap.Map[*record.AccessControlEntry]{},
+		brokers:       &sortedmap.Field[*Broker]{},
+		controllers:   &sortedmap.Field[*Controller]{},
+		topics:        &sortedmap.Field[*Topic]{},
+		topicIDs:      &sortedmap.Field[*Topic]{},
+		collisionKeys: &sortedmap.Field[string]{},
+		configs:       &sortedmap.Field[*resourceConfig]{},
+		quotas:        &sortedmap.Field[*record.ClientQuota]{},
+		acls:          &sortedmap.Field[*record.AccessControlEntry]{},
 		aclIndex:      new(acl.Index),
-		scram:         &sortedmap.Map[*record.UserScramCredential]{},
-		tokens:        &sortedmap.Map[*record.DelegationToken]{},
+		scram:         &sortedmap.Field[*record.UserScramCredential]{},
+		tokens:        &sortedmap.Field[*record.DelegationToken]{},
 	}
 }
 
@@ -96,50 +96,50 @@ func (i *Image) InTransaction() bool { return i.tx != nil }
 
 // Broker returns a registered broker, or nil if there is none with that id.
 func (i *Image) Broker(id NodeID) *Broker {
-	b, _ := i.brokers.Get(nodeKey(id))
+	b, _ := sortedmap.Of(i.brokers).Get(nodeKey(id))
 	return b
 }
 
 // Brokers returns the registered brokers, including the fenced ones, in order of id.
-func (i *Image) Brokers() iter.Seq[*Broker] { return i.brokers.Values() }
+func (i *Image) Brokers() iter.Seq[*Broker] { return sortedmap.Of(i.brokers).Values() }
 
 // Controller returns a registered controller, or nil if there is none with that id.
 func (i *Image) Controller(id NodeID) *Controller {
-	c, _ := i.controllers.Get(nodeKey(id))
+	c, _ := sortedmap.Of(i.controllers).Get(nodeKey(id))
 	return c
 }
 
 // Controllers returns the registered controllers in order of id.
-func (i *Image) Controllers() iter.Seq[*Controller] { return i.controllers.Values() }
+func (i *Image) Controllers() iter.Seq[*Controller] { return sortedmap.Of(i.controllers).Values() }
 
 // Topic returns the topic with that name, or nil.
 func (i *Image) Topic(name string) *Topic {
-	t, _ := i.topics.Get(name)
+	t, _ := sortedmap.Of(i.topics).Get(name)
 	return t
 }
 
 // TopicByID returns the topic with that id, or nil.
 func (i *Image) TopicByID(id UUID) *Topic {
-	t, _ := i.topicIDs.Get(string(id[:]))
+	t, _ := sortedmap.Of(i.topicIDs).Get(string(id[:]))
 	return t
 }
 
 // Topics returns all topics in order of name.
-func (i *Image) Topics() iter.Seq[*Topic] { return i.topics.Values() }
+func (i *Image) Topics() iter.Seq[*Topic] { return sortedmap.Of(i.topics).Values() }
 
 // TopicsFrom returns the topics in order of name, starting at the name from.
 func (i *Image) TopicsFrom(from string) iter.Seq[*Topic] {
 	return func(yield func(*Topic) bool) {
-		i.topics.Ascend(from, func(_ string, t *Topic) bool { return yield(t) })
+		sortedmap.Of(i.topics).Ascend(from, func(_ string, t *Topic) bool { return yield(t) })
 	}
 }
 
 // TopicCount returns the number of topics.
-func (i *Image) TopicCount() int { return i.topics.Len() }
+func (i *Image) TopicCount() int { return sortedmap.Of(i.topics).Len() }
 
 // Config returns the values that are set on one resource, or nil if there are none.
 func (i *Image) Config(kind ConfigKind, name string) map[string]string {
-	if c, ok := i.configs.Get(ConfigResource{kind, name}.key()); ok {
+	if c, ok := sortedmap.Of(i.configs).Get(ConfigResource{kind, name}.key()); ok {
 		return c.values
 	}
 	return nil
@@ -165,7 +165,7 @@ func (i *Image) BrokerConfigs(id NodeID) BrokerConfigs {
 // Configs returns all resources that have values set, in order of kind and name.
 func (i *Image) Configs() iter.Seq2[ConfigResource, map[string]string] {
 	return func(yield func(ConfigResource, map[string]string) bool) {
-		i.configs.Scan(func(_ string, c *resourceConfig) bool { return yield(c.resource, c.values) })
+		sortedmap.Of(i.configs).Scan(func(_ string, c *resourceConfig) bool { return yield(c.resource, c.values) })
 	}
 }
 
@@ -173,22 +173,24 @@ func (i *Image) Configs() iter.Seq2[ConfigResource, map[string]string] {
 func (i *Image) NextProducerID() int64 { return i.nextProducerID }
 
 // Quotas returns the client quotas.
-func (i *Image) Quotas() iter.Seq[*record.ClientQuota] { return i.quotas.Values() }
+func (i *Image) Quotas() iter.Seq[*record.ClientQuota] { return sortedmap.Of(i.quotas).Values() }
 
 // ACLs returns the access control entries in order of id.
-func (i *Image) ACLs() iter.Seq[*record.AccessControlEntry] { return i.acls.Values() }
+func (i *Image) ACLs() iter.Seq[*record.AccessControlEntry] { return sortedmap.Of(i.acls).Values() }
 
 // ScramCredential returns a user's SCRAM credential for a mechanism, or nil if there is none.
 func (i *Image) ScramCredential(user string, mechanism int8) *record.UserScramCredential {
-	c, _ := i.scram.Get(scramKey(user, mechanism))
+	c, _ := sortedmap.Of(i.scram).Get(scramKey(user, mechanism))
 	return c
 }
 
 // ScramCredentials returns all SCRAM credentials in order of user.
-func (i *Image) ScramCredentials() iter.Seq[*record.UserScramCredential] { return i.scram.Values() }
+func (i *Image) ScramCredentials() iter.Seq[*record.UserScramCredential] {
+	return sortedmap.Of(i.scram).Values()
+}
 
 // Tokens returns the delegation tokens in order of id.
-func (i *Image) Tokens() iter.Seq[*record.DelegationToken] { return i.tokens.Values() }
+func (i *Image) Tokens() iter.Seq[*record.DelegationToken] { return sortedmap.Of(i.tokens).Values() }
 
 // nodeKey returns a map key that sorts as the node id does.
 func nodeKey(id NodeID) string {

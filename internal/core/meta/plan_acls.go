@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/core/sortedmap"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
 )
@@ -29,7 +30,7 @@ func (p *Planner) CreateACLs(bindings []acl.Binding) (recs [][]byte, results []F
 func (p *Planner) newACLID() UUID {
 	for {
 		id := NewUUID(p.Rand)
-		if _, taken := p.Image.acls.Get(string(id[:])); !taken {
+		if _, taken := sortedmap.Of(p.Image.acls).Get(string(id[:])); !taken {
 			return id
 		}
 	}

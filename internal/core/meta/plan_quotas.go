@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kalda/kalda/internal/core/sortedmap"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
 )
@@ -143,7 +144,7 @@ func (p *Planner) alterQuota(o *planOutput, entity []record.QuotaEntity, ops []Q
 	n := len(o.recs)
 	for _, op := range ops {
 		r := &record.ClientQuota{Entity: entity, Name: op.Key, Value: op.Value, Remove: op.Remove}
-		was, had := p.Image.quotas.Get(quotaKey(r))
+		was, had := sortedmap.Of(p.Image.quotas).Get(quotaKey(r))
 		if op.Remove {
 			r.Value = 0
 			if had {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/core/sortedmap"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/principal"
 	"github.com/kalda/kalda/internal/format/record"
@@ -93,7 +94,7 @@ func (p *Planner) CreateToken(now int64, in NewToken) ([][]byte, *record.Delegat
 		t.Renewers = append(t.Renewers, renewer.String())
 		size += len(renewer.String())
 	}
-	if size > maxTokenBytes || p.Image.tokens.Len() >= maxTokens {
+	if size > maxTokenBytes || sortedmap.Of(p.Image.tokens).Len() >= maxTokens {
 		return nil, nil, kerr.PolicyViolation
 	}
 	p.TokenIndex.prune(p.Image)

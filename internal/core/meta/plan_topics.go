@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kalda/kalda/internal/core/sortedmap"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
 	"github.com/kalda/kalda/internal/format/record"
@@ -254,7 +255,7 @@ func (p *Planner) checkNewTopicName(name string, created map[string]string) Fail
 	if !hasCollisionChars(name) {
 		return Failure{}
 	}
-	other, ok := p.Image.collisionKeys.Get(collisionKey(name))
+	other, ok := sortedmap.Of(p.Image.collisionKeys).Get(collisionKey(name))
 	if !ok {
 		other, ok = created[collisionKey(name)]
 	}

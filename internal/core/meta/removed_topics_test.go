@@ -1,10 +1,14 @@
 package meta
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/kalda/kalda/internal/core/sortedmap"
+)
 
 func TestImageRemembersOnlyTheLatestRemovedTopics(t *testing.T) {
 	image := Empty()
-	image.configs.Set(ConfigResource{ConfigTopic, "t"}.key(), &resourceConfig{
+	sortedmap.Of(image.configs).Set(ConfigResource{ConfigTopic, "t"}.key(), &resourceConfig{
 		values: map[string]string{"remote.storage.enable": "true"},
 	})
 	id := func(n int) UUID { return UUID{byte(n), byte(n >> 8), 1} }

@@ -3,6 +3,7 @@ package meta
 import (
 	"crypto/sha256"
 
+	"github.com/kalda/kalda/internal/core/sortedmap"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
@@ -41,7 +42,7 @@ func (x *TokenIndex) find(img *Image, rules *TokenRules, mac []byte) *record.Del
 
 // prune forgets the removed tokens once they outnumber the others, which bounds the index.
 func (x *TokenIndex) prune(img *Image) {
-	if len(x.indexed) <= 2*img.tokens.Len() {
+	if len(x.indexed) <= 2*sortedmap.Of(img.tokens).Len() {
 		return
 	}
 	for digest, id := range x.ids {

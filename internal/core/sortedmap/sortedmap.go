@@ -57,6 +57,16 @@ func (m *Map[V]) Values() iter.Seq[V] {
 	}
 }
 
+// Field is a Map without methods, for the fields of a type that many packages can reach. Each of those would
+// otherwise compile the methods of Map again, for every V.
+type Field[V any] Map[V]
+
+// Of returns the Map that a field holds. The conversion costs nothing at run time.
+func Of[V any](f *Field[V]) *Map[V] { return (*Map[V])(f) }
+
+// CopyField is Map.Copy for a field.
+func CopyField[V any](f *Field[V]) *Field[V] { return &Field[V]{f.entries.copy()} }
+
 // untypedMap holds a *btree.Map[string, any], or nil before the first set. get and delete return nil for a
 // missing key.
 type untypedMap struct{ stored any }

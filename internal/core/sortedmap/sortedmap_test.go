@@ -56,3 +56,16 @@ func TestRangesIncludeTheirFirstKey(t *testing.T) {
 		t.Fatalf("visited %q, want bccba", visited)
 	}
 }
+
+func TestAFieldKeepsItsEntriesApartFromItsCopy(t *testing.T) {
+	original := new(Field[int])
+	Of(original).Set("a", 1)
+	copied := CopyField(original)
+	Of(copied).Set("b", 2)
+	if got := slices.Collect(Of(original).Values()); !slices.Equal(got, []int{1}) {
+		t.Errorf("the original holds %v, want [1]", got)
+	}
+	if got := slices.Collect(Of(copied).Values()); !slices.Equal(got, []int{1, 2}) {
+		t.Errorf("the copy holds %v, want [1 2]", got)
+	}
+}
