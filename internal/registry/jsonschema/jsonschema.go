@@ -1,6 +1,6 @@
 // Package jsonschema parses, prints and compares JSON Schemas, and validates values. A schema is of draft 7
 // unless its $schema names another. The library santhosh-tekuri/jsonschema resolves references and validates.
-// It compiles its metaschemas in every start of the program, in about 10 ms, and cannot defer that.
+// It compiles its metaschemas in every start of the program, in about 6 ms, and cannot defer that.
 package jsonschema
 
 import (
