@@ -33,6 +33,14 @@ var scenarios = map[string]func(*release){
 	"unverified":         testUnverifiedNames,
 	"previous":           testPreviousRelease,
 	"previous-zookeeper": testPreviousEnsemble,
+	"static-voters":      testStaticVoters,
+}
+
+// oldImages names the release whose image a scenario needs.
+var oldImages = map[string]string{
+	"previous":           launch.PreviousRelease,
+	"previous-zookeeper": launch.PreviousRelease,
+	"static-voters":      staticVotersRelease,
 }
 
 const image = "kalda:test"
@@ -52,10 +60,12 @@ func TestCluster(t *testing.T) {
 	usePrograms(e)
 	if *suite.Kubeconfig == "" {
 		binaries := map[string]string{image: e.Kalda}
-		if strings.Contains(strings.Join(selectScenarios(), ","), "previous") {
-			_, binary, err := e.Release(launch.PreviousRelease)
-			suite.Must(t, err)
-			binaries["kalda:"+launch.PreviousRelease] = binary
+		for _, name := range selectScenarios() {
+			if version := oldImages[name]; version != "" {
+				_, binary, err := e.Release(version)
+				suite.Must(t, err)
+				binaries["kalda:"+version] = binary
+			}
 		}
 		engine.Run(e, func(d *engine.Engine) { repeatOnStandIns(e, d, binaries) })
 		return

@@ -88,22 +88,33 @@ func (r *release) checkUpgradeWaitsFor(broken, last, value string) {
 	}
 }
 
-// testPreviousRelease upgrades a secured cluster of the previous release's chart and image, and goes back.
-func testPreviousRelease(r *release) {
+// staticVotersRelease is the last release whose chart gives a new cluster static voters.
+const staticVotersRelease = "0.4.0"
+
+func testPreviousRelease(r *release) { r.upgradeAndGoBack(launch.PreviousRelease) }
+
+func testStaticVoters(r *release) { r.upgradeAndGoBack(staticVotersRelease) }
+
+// upgradeAndGoBack upgrades a secured cluster of an older release's chart and image, and rolls that back.
+func (r *release) upgradeAndGoBack(from string) {
 	ca := certtest.NewCA(r.T)
 	r.issueCertificate(ca, ca.TrustStore())
 	r.setSecret("users", fields{"admin": "first"})
 	r.setSecret("client", fields{
 		"ca.crt": readFile(r.T, ca.TrustStore().Path), "properties": loginProperties("ca.crt", "admin", "first"),
 	})
-	r.installPreviousRelease("secure")
+	r.installRelease(from, "secure")
 	l := r.startLoad()
 	r.must(r.helmNow("upgrade", "--reuse-values", "--wait", "--timeout=8m",
-		"--set-string=image.tag="+launch.PreviousRelease))
+		"--set-string=image.tag="+from))
 	l.step("the new chart with the old image")
 	r.must(r.helmNow("upgrade", "--reset-then-reuse-values", "--wait", "--timeout=8m"))
-	r.awaitLog("kk-0", "The voters stay static. ")
-	l.step("an upgrade from " + launch.PreviousRelease)
+	if from == staticVotersRelease {
+		r.awaitLog("kk-0", "The voters stay static. ")
+	} else {
+		r.awaitDynamicVoters()
+	}
+	l.step("an upgrade from " + from)
 	r.must(r.command("helm", "rollback", "kk", "1", "--wait", "--timeout=8m"))
 	l.step("a rollback")
 	r.loseVolume("kk-1")
@@ -141,20 +152,20 @@ func testUnverifiedNames(r *release) {
 
 func testPreviousEnsemble(r *release) {
 	shell := "kalda zkCli -server " + r.host() + ":2181 "
-	r.installPreviousRelease("zookeeper")
+	r.installRelease(launch.PreviousRelease, "zookeeper")
 	r.awaitOutput(strings.Fields(shell+"create /node its-data"), "Created|exists")
 	r.roll(3, "server=zookeeper")
 	r.awaitOutput(strings.Fields(shell+"get /node"), "its-data")
 	r.passed("an upgrade from %s", launch.PreviousRelease)
 }
 
-func (r *release) installPreviousRelease(variant string) {
-	source, _, err := r.Release(launch.PreviousRelease)
+func (r *release) installRelease(version, variant string) {
+	source, _, err := r.Release(version)
 	r.must(err)
 	r.set("pod.minReadySeconds=1")
 	old := *r
 	old.chart = filepath.Join(source, "packaging/helm/kalda")
-	r.must(old.helmNow("install", "--wait", "--timeout=8m", "--set-string=image.tag="+launch.PreviousRelease,
+	r.must(old.helmNow("install", "--wait", "--timeout=8m", "--set-string=image.tag="+version,
 		"--values", old.chart+"/ci/"+variant+"-values.yaml"))
 }
 

@@ -18,10 +18,7 @@ import (
 
 // outdatedSteps are steps of the previous release's scripts that expect a fault which has been fixed. The pages'
 // own blocks are never replaced.
-var outdatedSteps = []struct{ script, step, replacement string }{
-	// A node that had lost one partition's folder refused to serve all the others.
-	{"recover.txt", "do fails timeout 200 kalda server server.properties => accept-loss", "do start_node\nawait ready\ndo stop"},
-}
+var outdatedSteps = []struct{ script, step, replacement string }{}
 
 // unpackPrevious returns the manual of the previous release.
 func unpackPrevious(t *testing.T) edition {

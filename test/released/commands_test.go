@@ -66,6 +66,8 @@ func describeTool(name string) []string {
 			command, arguments, _ := strings.Cut(line, " ")
 			items = append(append(items, command), withPrefix(command, flagWords(arguments))...)
 		}
+	case "users":
+		items = append(items, findAll(`(?m)^  ([a-z]+) {2}`, help)...)
 	case "kafka-metadata-shell":
 		items = append(items, findAll(`(?m)^  ([a-z]+) `, help)...)
 	}

@@ -28,10 +28,16 @@ func forEachRelease(t *testing.T, test func(*testing.T, release)) {
 
 // forEachReleaseSince is forEachRelease for a feature that the releases before first lack.
 func forEachReleaseSince(t *testing.T, first release, test func(*testing.T, release)) {
-	all := releases()
-	for _, r := range all[max(0, slices.Index(all, first)):] {
-		t.Run(string(r), func(t *testing.T) { test(t, r) })
+	for _, r := range releases() {
+		if r.isSince(first) {
+			t.Run(string(r), func(t *testing.T) { test(t, r) })
+		}
 	}
+}
+
+// isSince reports whether r is the release first or a later one. With -record it always is.
+func (r release) isSince(first release) bool {
+	return slices.Index(releases(), r) >= slices.Index(releases(), first)
 }
 
 // eventually repeats an attempt until it succeeds.

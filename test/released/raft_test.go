@@ -44,17 +44,25 @@ type raftMember struct {
 
 type raftCluster []raftMember
 
-func openRaft(t *testing.T, dir string, ports []int, snapshotBytes int64) (cluster raftCluster) {
+// raftConfigs returns the configuration of a member for each port.
+func raftConfigs(dir string, ports []int, snapshotBytes int64) (configs []raft.Config) {
 	var peers []raft.Peer
 	for i, port := range ports {
 		peers = append(peers, raft.Peer{ID: i + 1, Addr: loopback(port)})
 	}
 	for _, peer := range peers {
-		list := &commandList{}
-		node, err := raft.Open(raft.Config{
+		configs = append(configs, raft.Config{
 			ID: peer.ID, Dir: filepath.Join(dir, fmt.Sprint(peer.ID)), Peers: peers, Cluster: "released",
 			SnapshotBytes: snapshotBytes, SegmentBytes: 1024, ElectionTimeout: 300 * time.Millisecond,
-		}, list)
+		})
+	}
+	return configs
+}
+
+func openRaft(t *testing.T, dir string, ports []int, snapshotBytes int64) (cluster raftCluster) {
+	for _, config := range raftConfigs(dir, ports, snapshotBytes) {
+		list := &commandList{}
+		node, err := raft.Open(config, list)
 		check(t, err)
 		t.Cleanup(func() { node.Close() })
 		cluster = append(cluster, raftMember{node, list})

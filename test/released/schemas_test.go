@@ -28,6 +28,8 @@ POST /subjects/deleted/versions {"schema":"\"int\""}
 DELETE /subjects/deleted
 PUT /config {"compatibility":"FULL"}
 PUT /config/avro {"compatibility":"FORWARD"}
+PUT /config/referrer {"defaultMetadata":{"properties":{"team":"shop"}},"compatibilityPolicy":"LENIENT"}
+PUT /config/:.__GLOBAL: {"compatibility":"BACKWARD"}
 PUT /mode/json {"mode":"READONLY"}`
 
 // registryRequests cover every route. They first read what the release has written, and then change it.
@@ -40,6 +42,7 @@ GET /schemas
 GET /schemas/types
 GET /schemas/guids/GUID
 GET /schemas/ids/1
+GET /schemas/ids/1?fetchMaxId=true
 GET /schemas/ids/1/schema
 GET /schemas/ids/1/subjects
 GET /schemas/ids/1/versions
@@ -47,11 +50,15 @@ GET /subjects
 GET /subjects?deleted=true
 GET /subjects/json/metadata?key=owner&value=alice
 GET /subjects/avro/versions
+GET /subjects/deleted/versions?deleted=true&deletedAsNegative=true
+GET /subjects/referrer/versions/1?format=resolved
 GET /subjects/protobuf/versions/1
 GET /subjects/avro/versions/latest/schema
 GET /subjects/avro/versions/1/referencedby
 GET /config
 GET /config/avro
+GET /config/referrer
+GET /config/:.__GLOBAL:
 GET /mode
 GET /mode/json
 POST /subjects/avro ` + avroSchema + `

@@ -266,7 +266,7 @@ func TestRunningServers(t *testing.T) {
 
 func (l listeners) testRoutes(t *testing.T) {
 	candidates := func() (items []string) {
-		paths := []string{"/metrics", "/health/live", "/health/ready"}
+		paths := []string{"/metrics", "/health/live", "/health/ready", "/health/can-stop"}
 		example := strings.NewReplacer("{$}", "", "{topic}", "orders", "{broker}", "1",
 			"/group\"", "/group?name=readers", "/schema\"", "/schema?subject=avro", `"`, "")
 		for _, path := range findInSource(t, "internal/web/pages/pages.go", `"GET (/[^"]*")`) {

@@ -235,6 +235,9 @@ func TestStorageStates(t *testing.T) {
 				}
 				dir, recorded := r.unpack(t, state.name+".zip"), r.list(t, state.name+".txt")
 				requireFiles(t, dir, state.evidence)
+				if state.name == "tiered" && r.isSince("0.5.0") {
+					requireFiles(t, dir, "remote/.kalda_store")
+				}
 				withNode(t, dir, func(t *testing.T, client *kgo.Client) {
 					describe := func() ([]string, error) { return describeOffsets(t.Context(), client, 1) }
 					awaitContents(t, recorded, nil, describe)

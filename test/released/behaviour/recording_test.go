@@ -2,6 +2,7 @@ package behaviour
 
 import (
 	"maps"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -66,6 +67,11 @@ func recordingPath(release, script string) string {
 	return filepath.Join("..", "testdata", release, "behaviour", script+".txt")
 }
 
+// archivePath returns the file with the folders that a release has written in a script of testdata/write.
+func archivePath(release, script string) string {
+	return filepath.Join("..", "testdata", release, script+".tar.gz")
+}
+
 // loadRecording returns what a release did for each command of a script.
 func loadRecording(t *testing.T, release, script string) map[string]outcome {
 	t.Helper()
@@ -100,6 +106,24 @@ func TestRecordingsMatchTheScripts(t *testing.T) {
 			}
 			for _, command := range without(recorded, commands) {
 				t.Errorf("%s: recorded for %s, but no longer replayed: %s", name, release, command)
+			}
+		}
+	}
+}
+
+func TestEveryArchiveIsReopened(t *testing.T) {
+	written, reopened := scriptNames(t, "write"), scriptNames(t, "reopen")
+	if !slices.Equal(written, reopened) {
+		t.Fatalf("the scripts in reopen are %v, want those in write: %v", reopened, written)
+	}
+	for _, name := range written {
+		writers, readers := loadScript(t, "write", name)[0].releases, loadScript(t, "reopen", name)[0].releases
+		if !slices.Equal(writers, readers) {
+			t.Errorf("%s is reopened for %v, want %v", name, readers, writers)
+		}
+		for _, release := range writers {
+			if _, err := os.Stat(archivePath(release, name)); err != nil {
+				t.Errorf("%s is not recorded for %s: %v", name, release, err)
 			}
 		}
 	}

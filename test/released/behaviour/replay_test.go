@@ -19,7 +19,7 @@ import (
 func forEachScript(t *testing.T, folder string, test func(t *testing.T, name string, steps []step)) {
 	names := scriptNames(t, folder)
 	if *suite.Only != "" {
-		names = strings.Split(*suite.Only, ",")
+		names = selectScripts(t, names, strings.Split(*suite.Only, ","))
 	}
 	for _, name := range names {
 		t.Run(name, func(t *testing.T) {
@@ -27,6 +27,17 @@ func forEachScript(t *testing.T, folder string, test func(t *testing.T, name str
 			test(t, name, loadScript(t, folder, name))
 		})
 	}
+}
+
+// selectScripts returns the wanted scripts that are among the names. The others must be in another folder.
+func selectScripts(t *testing.T, names, wanted []string) []string {
+	elsewhere := without(wanted, names)
+	for _, name := range elsewhere {
+		if found, _ := filepath.Glob(filepath.Join("testdata", "*", name+".txt")); len(found) == 0 {
+			t.Fatalf("FAIL there is no script %q", name)
+		}
+	}
+	return without(wanted, elsewhere)
 }
 
 func TestRecord(t *testing.T) {
@@ -38,6 +49,13 @@ func TestRecord(t *testing.T) {
 				steps = stepsOf(release, steps)
 				if len(steps) > 0 {
 					writeRecording(t, recordingPath(release, name), runScript(t, e, steps, "BIN="+bin))
+				}
+			})
+			forEachScript(t, "write", func(t *testing.T, name string, steps []step) {
+				steps = stepsOf(release, steps)
+				archive := archivePath(release, name)
+				if _, err := os.Stat(archive); len(steps) > 0 && err != nil { // An archive is never replaced.
+					runScript(t, e, steps, "BIN="+bin, "ARCHIVE="+e.Path("released/behaviour/"+archive))
 				}
 			})
 		})
@@ -54,7 +72,8 @@ func writeRecording(t *testing.T, path string, results []result) {
 	suite.Must(t, os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, text, 0o644))
 }
 
-// TestReplay runs each script once, and compares it with the recordings of all releases.
+// TestReplay runs each script once, and compares it with the recordings of all releases. It also reopens the
+// folders that each release has written.
 func TestReplay(t *testing.T) {
 	e := suite.New(t)
 	bin := install(e, *suite.Release)
@@ -65,6 +84,15 @@ func TestReplay(t *testing.T) {
 			if r.isRecorded() {
 				compare(t, name, r, disagreements[stepName{name, r.text}])
 			}
+		}
+	})
+	forEachScript(t, "reopen", func(t *testing.T, name string, steps []step) {
+		for _, release := range steps[0].releases {
+			t.Run(release, func(t *testing.T) {
+				archive := e.Path("released/behaviour/" + archivePath(release, name))
+				runScript(t, e, stepsOf(release, steps), "BIN="+bin, "ARCHIVE="+archive)
+				fmt.Fprintln(t.Output(), "ok", name, "of", release)
+			})
 		}
 	})
 }

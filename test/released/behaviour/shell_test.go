@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -34,9 +35,24 @@ func install(e *suite.Env, release string) string {
 	}
 	// Files that are named one by one take their imports from the module of the current folder.
 	files, err := filepath.Glob(e.Path("released/behaviour/program/*.go"))
+	files = slices.DeleteFunc(files, func(file string) bool { return !isForRelease(file, release) })
 	build := []string{"go", "build", "-trimpath", "-ldflags=-s -w", "-o", filepath.Join(dir, "program")}
 	suite.Must(e.T, err, e.Run(source, []string{"CGO_ENABLED=0"}, append(build, files...)...))
 	return dir
+}
+
+// isForRelease chooses between the files since_VERSION.go and before_VERSION.go of package program. Its other
+// files are for all releases.
+func isForRelease(file, release string) bool {
+	prefix, version, _ := strings.Cut(strings.TrimSuffix(filepath.Base(file), ".go"), "_")
+	isOlder := release != "" && slices.Index(releases, release) < slices.Index(releases, version)
+	switch prefix {
+	case "since":
+		return !isOlder
+	case "before":
+		return isOlder
+	}
+	return true
 }
 
 // result is what a step has done.

@@ -1,5 +1,6 @@
 // Command program uses Kalda's libraries as an application does, and prints what they return. It is built
-// against each release, so it may use only what 0.2.0 exports.
+// against each release, so it may use only what 0.2.0 exports. A file since_VERSION.go may use more,
+// because the releases before that version are built with before_VERSION.go in its place.
 package main
 
 import (
@@ -7,7 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"maps"
 	"os"
+	"slices"
 
 	"github.com/go-zookeeper/zk"
 
@@ -16,14 +19,17 @@ import (
 	"github.com/kalda/kalda/recipes"
 )
 
-var commands = map[string]func(ctx context.Context, args []string){
+type command func(ctx context.Context, args []string)
+
+var commands = map[string]command{
 	"embed": useEmbed, "raft": useRaft, "propose": propose, "recipes": useRecipes, "put": put, "take": take, "fill": fill,
-	"member": runDistantMember,
+	"member": runDistantMember, "redate": redate,
 }
 
 func main() {
+	maps.Copy(commands, commandsSince050())
 	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
-		log.Fatal("usage: program embed | raft | propose COMMAND... | member ID | recipes | put QUEUE | take QUEUE | fill MIB")
+		log.Fatal("usage: program COMMAND [ARGUMENT...]; the commands are ", slices.Sorted(maps.Keys(commands)))
 	}
 	commands[os.Args[1]](context.Background(), os.Args[2:])
 }
@@ -41,10 +47,13 @@ func must[T any](value T, err error) T {
 
 func errorOf[T any](_ T, err error) error { return err }
 
-var sentinels = []struct {
+// sentinel is an error that callers can test for.
+type sentinel struct {
 	name string
 	err  error
-}{
+}
+
+var sentinels = []sentinel{
 	{"context.DeadlineExceeded", context.DeadlineExceeded},
 	{"embed.ErrClosed", embed.ErrClosed},
 	{"raft.ErrClosed", raft.ErrClosed},
@@ -62,9 +71,9 @@ func report(action string, err error) {
 	if err != nil {
 		result = "error"
 	}
-	for _, sentinel := range sentinels {
-		if errors.Is(err, sentinel.err) {
-			result += " " + sentinel.name
+	for _, s := range sentinels {
+		if errors.Is(err, s.err) {
+			result += " " + s.name
 		}
 	}
 	fmt.Printf("%s: %s\n", action, result)

@@ -90,6 +90,26 @@ configure_zookeeper() {
 start_zookeeper() { start "z$1" zookeeper "z$1.cfg"; }
 serves() { NODE=$1 word srvr | contains ^Mode; }
 
+# These run the node N of the folder cluster, which kalda init has written for the hosts 127.0.0.N.
+format_node() { kalda storage format -c "cluster/127.0.0.$1/server.properties"; }
+start_node() { start "n$1" server "cluster/127.0.0.$1/server.properties"; }
+node_ready() { curl -fsS -m 120 --cacert cluster/ca.crt "https://127.0.0.$1:9404/health/ready"; }
+
+# These do the same for the folder ensemble. secure_zk FILE COMMAND... runs zkCli with a client file.
+start_server() {
+  local data=ensemble/data/127.0.0.$1/zookeeper
+  mkdir -p "$data" && cp "ensemble/127.0.0.$1/myid" "$data" && start "s$1" zookeeper "ensemble/127.0.0.$1/zoo.cfg"
+}
+server_ready() { curl -fsS -m 120 --cacert ensemble/ca.crt -E ensemble/clients/prometheus.pem "https://127.0.0.$1:9414/health/ready"; }
+secure_zk() { kalda zkCli -server "127.0.0.${NODE:-1}:2281" -client-configuration "$@"; }
+
+# fixed_home moves HOME to a path that is the same in every run, because archived files name it. The mount is private.
+fixed_home() { mount -t tmpfs -o size=64g tmpfs /run && mkdir /run/kalda && HOME=/run/kalda && cd "$HOME" || return; }
+
+# archive_home leaves out the files that describe the machine. restore_home makes the certificates valid again.
+archive_home() { tar -czf "$STEPS/archive" --sparse --exclude=.kalda_{boot,reserve\*} . && mv "$STEPS/archive" "$ARCHIVE"; }
+restore_home() { fixed_home && tar -xzf "$ARCHIVE" && program redate; }
+
 # offsets_file TOPIC OFFSET and plan_file TOPIC REPLICAS write a tool's input for partition 0, and print the file's name.
 offsets_file() { partition_file "$1" "\"offset\":$2"; }
 plan_file() { partition_file "$1" "\"replicas\":[$2]"; }

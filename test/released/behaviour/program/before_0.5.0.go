@@ -1,0 +1,5 @@
+//go:build ignore
+
+package main
+
+func commandsSince050() map[string]command { return nil }
