@@ -205,3 +205,9 @@ func numbered(n int) (commands []string) {
 	}
 	return commands
 }
+
+func (c *cluster) recover(id int) error {
+	cfg := c.config
+	cfg.ID = id
+	return recoverFolder(cfg, c.disks[id])
+}

@@ -1,3 +1,5 @@
+//go:build long
+
 package raft
 
 import (
@@ -9,8 +11,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/kalda/kalda/internal/testing/long"
 )
 
 // ledger records what callers were told.
@@ -51,7 +51,6 @@ func (l *ledger) use(c *cluster, n *Node, state *journal, seed uint64) {
 }
 
 func TestPromisesHoldUnderPartitionsAndPowerLoss(t *testing.T) {
-	long.Test(t)
 	for seed := range uint64(4) {
 		withCluster(t, 3, func(c *cluster) { runFaults(c, rand.New(rand.NewPCG(seed, 0))) })
 	}

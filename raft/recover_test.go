@@ -1,3 +1,5 @@
+//go:build long
+
 package raft
 
 import (
@@ -6,12 +8,6 @@ import (
 
 	"github.com/kalda/kalda/internal/disk/vfs"
 )
-
-func (c *cluster) recover(id int) error {
-	cfg := c.config
-	cfg.ID = id
-	return recoverFolder(cfg, c.disks[id])
-}
 
 func TestRecoverKeepsTheSurvivingLog(t *testing.T) {
 	for _, snapshotBytes := range []int64{0, 9000} {

@@ -1,3 +1,5 @@
+//go:build long
+
 package node
 
 import (
@@ -16,7 +18,6 @@ import (
 
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/testing/long"
 )
 
 // anybody asks for things in an order that no client would, with ids, epochs and offsets that earlier answers
@@ -294,7 +295,6 @@ func createTopics() kmsg.Request {
 // Several clients that ask for anything in any order, while the node is killed now and then: it goes on, it
 // starts again with what they left, and every transaction can be ended.
 func TestFaults_Anybody(t *testing.T) {
-	long.Test(t)
 	seed := uint64(time.Now().UnixNano())
 	if s, err := strconv.ParseUint(os.Getenv("SEED"), 10, 64); err == nil {
 		seed = s

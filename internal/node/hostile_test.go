@@ -1,3 +1,5 @@
+//go:build long
+
 package node
 
 import (
@@ -12,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/testing/long"
 )
 
 // spoil calls try for each value that a client could mean harm with, in each field of v.
@@ -68,7 +69,6 @@ var notAsked = map[int16]bool{int16(kmsg.UnregisterBroker): true, int16(kmsg.Con
 // Every field of every request, with values that no honest client sends: what is answered is a response, the
 // node goes on, and what it kept of all that lets it start again.
 func TestHostileRequests(t *testing.T) {
-	long.Test(t)
 	g := &target{keep: true}
 	g.boot(t)
 	defer func() { _ = g.end() }()

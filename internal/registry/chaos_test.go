@@ -1,3 +1,5 @@
+//go:build long
+
 package registry_test
 
 import (
@@ -12,7 +14,6 @@ import (
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/testing/clustertest"
-	"github.com/kalda/kalda/internal/testing/long"
 )
 
 var seeds = flag.Uint64("seeds", 2, "the number of seeds of TestChaos")
@@ -102,7 +103,6 @@ func TestConcurrentWriters(t *testing.T) {
 }
 
 func TestChaos(t *testing.T) {
-	long.Test(t)
 	for seed := range *seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			run(t, clustertest.Config{Combined: 3}, func(r rig) {

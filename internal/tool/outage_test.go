@@ -1,3 +1,5 @@
+//go:build long
+
 package tool
 
 import (
@@ -14,7 +16,6 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/testing/clustertest"
-	"github.com/kalda/kalda/internal/testing/long"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/transport"
 )
@@ -132,24 +133,6 @@ func (r *outageRunner) Dial(ctx context.Context, addr string) (net.Conn, error) 
 	return r.Network.Dial(ctx, addr)
 }
 
-// lockedText collects output that several goroutines write.
-type lockedText struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (l *lockedText) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(p)
-}
-
-func (l *lockedText) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.String()
-}
-
 func (r *outageRunner) run(line string) string {
 	serversOnPort := func(port string) string { return strings.Join(r.servers, port+",") + port }
 	words := strings.Fields(strings.Replace(line, "CONTROLLERS", serversOnPort(":9093"), 1))
@@ -216,7 +199,6 @@ func (r *outageRunner) check(kraft, noticed bool) {
 }
 
 func TestToolsWorkWhileABrokerIsUnavailable(t *testing.T) {
-	long.Test(t)
 	outages := map[string]func(*clustertest.Cluster, *outageRunner){
 		"stopped": func(c *clustertest.Cluster, _ *outageRunner) { c.Node(3).Stop() },
 		"killed":  func(c *clustertest.Cluster, _ *outageRunner) { c.Node(3).Kill() },

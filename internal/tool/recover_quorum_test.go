@@ -1,3 +1,5 @@
+//go:build long
+
 package tool
 
 import (
@@ -12,14 +14,12 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/kafka/storage"
-	"github.com/kalda/kalda/internal/testing/long"
 	"github.com/kalda/kalda/internal/transport/porttest"
 )
 
 // Node 2 is the other voter of two, and never starts again. The test runs the commands that the doctor
 // advises.
 func TestDoctorsAdviceOnADeadQuorumLeadsToAStart(t *testing.T) {
-	long.Test(t)
 	dir, ports := t.TempDir(), []int{porttest.Port(t), porttest.Port(t)}
 	run := func(wantCode int, want string, args ...string) string {
 		t.Helper()

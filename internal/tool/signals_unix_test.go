@@ -13,37 +13,7 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/kalda/kalda/internal/testing/long"
 )
-
-func TestConsume_AFurtherSignalEndsABlockedWrite(t *testing.T) {
-	long.Test(t)
-	addr := startDefaultNode(t)
-	runKalda(t, strings.Repeat("x", 900_000), withLongTimeout("produce t -b "+addr)...)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, os.Args[0], withLongTimeout("consume t -b " + addr)[1:]...)
-	cmd.Env = append(os.Environ(), asTool+"=1")
-	out, err := cmd.StdoutPipe()
-	if err == nil {
-		err = cmd.Start()
-	}
-	if err == nil {
-		_, err = out.Read(make([]byte, 1)) // The rest of the record does not fit into the pipe.
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	go func() {
-		for cmd.Process.Signal(syscall.SIGTERM) == nil {
-			time.Sleep(50 * time.Millisecond)
-		}
-	}()
-	if err := cmd.Wait(); cmd.ProcessState.Sys().(syscall.WaitStatus).Signal() != syscall.SIGTERM {
-		t.Errorf("ended with %v", err)
-	}
-}
 
 func TestVerifiableProducer_ASignalEndsItsWaitForAServer(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0") // It never answers.

@@ -1,3 +1,5 @@
+//go:build long
+
 package tool
 
 import (
@@ -10,12 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kalda/kalda/embed"
-	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/format/znode"
-	"github.com/kalda/kalda/internal/testing/long"
-	"github.com/kalda/kalda/internal/tool/kafkazk"
-	"github.com/kalda/kalda/internal/zkclient"
 	"github.com/kalda/kalda/test/tools/transcript"
 )
 
@@ -23,35 +20,7 @@ var jars28 = flag.String("record-2.8", "", "the folder of Apache Kafka 2.8.2's j
 
 const dir28 = "testdata/apache-2.8"
 
-// idleCluster returns a ZooKeeper with three registered brokers and two topics. No controller changes it.
-func idleCluster(t *testing.T) (string, *kafkazk.Client) {
-	t.Helper()
-	connect := embed.ZooKeeper(t).Addr() + "/kafka"
-	zk, err := kafkazk.Connect(t.Context(), connect, zkclient.Config{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(zk.Close)
-	broker := string(znode.Broker{Endpoints: []record.EndPoint{{Name: "PLAINTEXT", Host: "127.0.0.1", Port: 1}}}.Encode())
-	const state = `{"controller_epoch":1,"leader":%d,"version":1,"leader_epoch":0,"isr":[%s]}`
-	for _, n := range [][2]string{
-		{"/brokers/ids/1", broker},
-		{"/brokers/ids/2", broker},
-		{"/brokers/ids/3", broker},
-		{"/brokers/topics/__consumer_offsets", `{"version":1,"partitions":{"0":[1]}}`},
-		{"/brokers/topics/orders", `{"version":3,"topic_id":"MkU3OEVBNTcwNTJENDM2Qg","partitions":{"0":[1,2],"1":[2,3]}}`},
-		{"/brokers/topics/orders/partitions/0/state", fmt.Sprintf(state, 1, "1,2")},
-		{"/brokers/topics/orders/partitions/1/state", fmt.Sprintf(state, 3, "3")},
-	} {
-		if err := zk.CreateWithParents(t.Context(), n[0], []byte(n[1])); err != nil {
-			t.Fatal(err)
-		}
-	}
-	return connect, zk
-}
-
 func TestZooKeeperToolsAnswerAsKafka28(t *testing.T) {
-	long.Test(t)
 	t.Parallel()
 	steps, err := transcript.Load(dir28 + "/transcript.txt")
 	if err != nil {

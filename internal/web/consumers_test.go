@@ -1,3 +1,5 @@
+//go:build long
+
 package web_test
 
 import (
@@ -10,7 +12,6 @@ import (
 	"github.com/kalda/kalda/internal/security/certs"
 	"github.com/kalda/kalda/internal/security/certs/certtest"
 	"github.com/kalda/kalda/internal/testing/clustertest"
-	"github.com/kalda/kalda/internal/testing/long"
 )
 
 func TestHealth_Consumers(t *testing.T) {
@@ -75,7 +76,6 @@ func TestWithheldRecordsAreMarkedAndNeedConsent(t *testing.T) {
 }
 
 func TestHealth_UsersSeeOnlyTheirOwnConsumers(t *testing.T) {
-	long.Test(t)
 	ca := certtest.NewCA(t)
 	c := startSecured(t, ca)
 	var deleted kadm.Offsets

@@ -1,3 +1,5 @@
+//go:build long
+
 package web_test
 
 import (
@@ -11,13 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/security/certs"
 	"github.com/kalda/kalda/internal/security/certs/certtest"
 	"github.com/kalda/kalda/internal/testing/clustertest"
-	"github.com/kalda/kalda/internal/testing/long"
 )
-
-func (v visitor) as(user, password string) visitor {
-	v.user, v.password = user, password
-	return v
-}
 
 func clientTLS(t *testing.T, ca *certtest.CA, keys certs.Store) *tls.Config {
 	p, err := certs.New(certs.Options{KeyStore: keys, TrustStore: ca.TrustStore()})
@@ -47,7 +43,6 @@ func startSecured(t *testing.T, ca *certtest.CA) *clustertest.Cluster {
 }
 
 func TestLoginAndACLs(t *testing.T) {
-	long.Test(t)
 	ca := certtest.NewCA(t)
 	c := startSecured(t, ca)
 	for _, topic := range []string{"readable", "listed", "hidden-topic"} {

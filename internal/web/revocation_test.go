@@ -1,3 +1,5 @@
+//go:build long
+
 package web_test
 
 import (
@@ -15,7 +17,6 @@ import (
 
 	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/testing/clustertest"
-	"github.com/kalda/kalda/internal/testing/long"
 )
 
 // startWithACLs starts brokers whose consoles need a login. The test's own clients are anonymous super users.
@@ -86,13 +87,11 @@ func checkOutdatedACLs(t *testing.T, c *clustertest.Cluster, node, leader int32,
 }
 
 func TestOutdatedACLs_Broker(t *testing.T) {
-	long.Test(t)
 	c := startWithACLs(t, clustertest.Config{Controllers: 1, Brokers: 2})
 	checkOutdatedACLs(t, c, 3, 2, "active controller", c.Node(1).Host)
 }
 
 func TestOutdatedACLs_ActiveController(t *testing.T) {
-	long.Test(t)
 	c := startWithACLs(t, clustertest.Config{Controllers: 3, Brokers: 1})
 	var active int32
 	var others []string
@@ -107,7 +106,6 @@ func TestOutdatedACLs_ActiveController(t *testing.T) {
 }
 
 func TestOutdatedACLs_ZooKeeperMode(t *testing.T) {
-	long.Test(t)
 	c := startWithACLs(t, clustertest.Config{ZooKeepers: 1, Brokers: 2})
 	checkOutdatedACLs(t, c, 2, 1, "ZooKeeper", c.ZooKeepers[0].Host)
 }
@@ -161,7 +159,6 @@ func startWithSCRAMUser(t *testing.T) (*clustertest.Cluster, visitor) {
 }
 
 func TestOutdatedLogins_WithoutAnAuthorizer(t *testing.T) {
-	long.Test(t)
 	c, carol := startWithSCRAMUser(t)
 	c.Net.Partition(c.Node(1).Host, c.Node(3).Host)
 	for _, view := range recordViews {
@@ -172,7 +169,6 @@ func TestOutdatedLogins_WithoutAnAuthorizer(t *testing.T) {
 }
 
 func TestDeletedUser_OnANodeWithAStalledDirectory(t *testing.T) {
-	long.Test(t)
 	c, carol := startWithSCRAMUser(t)
 	c.CreateTopicOn("old", []int32{3})
 	c.Produce("old", 0, "x")

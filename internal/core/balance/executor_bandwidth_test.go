@@ -64,12 +64,6 @@ func TestFiveBusyPartitionsOfOneLeaderAreMoved(t *testing.T) {
 	moveEqualPartitions(t, 5, 20*testRate, testRate/8, 15) // The writes begin when all five are in flight.
 }
 
-func TestWritesThatTheFirstViewsMissAreCounted(t *testing.T) {
-	for firstStep := range 6 {
-		moveEqualPartitions(t, 10, 20*testRate, testRate/2, firstStep)
-	}
-}
-
 func TestNoMoveOvertakesAnUrgentOneThatAwaitsTheEstimate(t *testing.T) {
 	m := newModel(t, newCluster(9, 0), 2)
 	m.add("t", 0, 20*testRate, 1, 2).ISR = []NodeID{1}

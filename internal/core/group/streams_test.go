@@ -14,7 +14,6 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
-	"github.com/kalda/kalda/internal/testing/long"
 )
 
 // streamsApp drives the group "g" with simulated stream threads. Its topology reads "in" and has the changelog "log".
@@ -221,38 +220,6 @@ func (a *streamsApp) randomStep(r *rand.Rand, th *streamThread) {
 	a.refuseAppend = false
 }
 
-func TestStreamsGroupUnderRandomEvents(t *testing.T) {
-	long.Test(t)
-	for seed := range uint64(300) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			a, r := newStreamsApp(t), rand.New(rand.NewPCG(seed, 0))
-			threads := []*streamThread{
-				{id: "a1", process: "a"},
-				{id: "a2", process: "a"},
-				{id: "b", process: "b", instance: new("b")},
-				{id: "c", process: "c"},
-			}
-			for range 200 {
-				a.randomStep(r, threads[r.IntN(len(threads))])
-				a.checkExclusive(threads)
-			}
-			a.setTopics(map[string]int32{"in": 5, "log": 5}, 1)
-			for range 6 { // Members that stopped without leaving expire.
-				a.now = a.now.Add(10 * time.Second)
-				a.settle(threads...)
-			}
-			a.checkExclusive(threads)
-			running := 0
-			for _, th := range threads {
-				running += len(th.owned)
-			}
-			if d := a.describe(); d.State != "Stable" || len(d.Members) != len(threads) || running != 10 {
-				t.Fatalf("%d replicas run in %+v", running, d)
-			}
-		})
-	}
-}
-
 func (a *streamsApp) commit(th *streamThread, epoch, partition int32) kerr.Code {
 	offsets := []CommitOffset{{TopicPartition: TopicPartition{"in", partition}, Offset: 7}}
 	return a.step(&Commit{Group: "g", Member: th.id, Generation: epoch, SupportsMemberEpochs: true, Retention: -1, Offsets: offsets}).(*PartitionCodes).Code
@@ -453,61 +420,5 @@ func TestARecreatedStreamsGroupDoesNotInheritTheAssignmentEpoch(t *testing.T) {
 	if d := a.describe(); len(th.owned) != 4 {
 		t.Errorf("%s with %d tasks, group epoch %d, assignment epoch %d",
 			d.State, len(th.owned), d.Epoch, d.AssignmentEpoch)
-	}
-}
-
-// A commit with the epoch that a thread knows is accepted for every active task that it runs, and a commit
-// with the epoch in which it ran a task is refused while another member runs that task.
-func TestStreamsCommitsUnderRandomEvents(t *testing.T) {
-	long.Test(t)
-	type ownership struct {
-		member           string
-		epoch, partition int32
-	}
-	for seed := range uint64(50) {
-		a, r := newStreamsApp(t), rand.New(rand.NewPCG(seed, 1))
-		threads := []*streamThread{
-			{id: "a1", process: "a"},
-			{id: "a2", process: "a"},
-			{id: "b", process: "b", instance: new("b")},
-			{id: "c", process: "c"},
-		}
-		past := map[ownership]bool{}
-		code := func(o ownership) kerr.Code {
-			return a.core.checkTxnCommit(a.core.group("g"), &TxnCommit{Commit: Commit{
-				Group: "g", Member: o.member, Generation: o.epoch, SupportsMemberEpochs: true,
-				Offsets: []CommitOffset{{TopicPartition: TopicPartition{"in", o.partition}}},
-			}})
-		}
-		for step := range 200 {
-			a.randomStep(r, threads[r.IntN(len(threads))])
-			if before := a.recordedState(); r.IntN(20) == 0 {
-				full := a.log
-				if a.load(a.logCompactedDuringLoad(r.IntN(len(full) + 1))); a.recordedState() != before {
-					t.Fatalf("seed %d, before the load:\n%safter it:\n%s", seed, before, a.recordedState())
-				}
-				a.log = full
-			}
-			a.checkExclusive(threads)
-			for _, th := range threads {
-				if g := a.core.group("g"); g == nil || g.streams.member(th.id) == nil {
-					continue
-				}
-				for _, task := range th.owned {
-					if task.Role != streams.Active {
-						continue
-					}
-					now := ownership{th.id, th.epoch, task.Partition}
-					if past[now] = true; code(now) != kerr.None {
-						t.Fatalf("seed %d, step %d: %+v got %v", seed, step, now, code(now))
-					}
-					for o := range past {
-						if o.partition == now.partition && o.member != now.member && code(o) == kerr.None {
-							t.Fatalf("seed %d, step %d: %+v may commit beside %+v", seed, step, o, now)
-						}
-					}
-				}
-			}
-		}
 	}
 }

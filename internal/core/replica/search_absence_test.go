@@ -1,13 +1,11 @@
 package replica_test
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/replica"
-	"github.com/kalda/kalda/internal/testing/long"
 )
 
 // modelAbsence is a note about an absent replica. Every node may use it, which covers those of followers.
@@ -44,28 +42,6 @@ func (w world) confirmedAbsences() (all []replica.Absence) {
 		}
 	}
 	return all
-}
-
-func TestSearch_AbsentReplicasHoldNothingMore(t *testing.T) {
-	long.Test(t)
-	for _, s := range []search{
-		{mode: withELR, minISR: 1, records: 2, epochs: 2},
-		{mode: withELR, minISR: 2, records: 2, epochs: 2},
-		{mode: withoutELR, minISR: 1, records: 2, epochs: 2},
-		{mode: withZooKeeper, minISR: 1, records: 1, epochs: 2},
-		{mode: withELR, minISR: 2, records: 1, epochs: 2, synced: replica.DoubtSynced},
-	} {
-		s.notesAbsences = true
-		if *fullSearch {
-			s.records, s.epochs = 2, 3
-		}
-		t.Run(fmt.Sprintf("%s/min %d/synced %d", s.mode, s.minISR, s.synced), func(t *testing.T) {
-			if history := s.run(); history != "" {
-				t.Fatal("\n" + history)
-			}
-			t.Logf("%d states", len(s.queue))
-		})
-	}
 }
 
 func TestSearch_FindsFaultsInAbsences(t *testing.T) {

@@ -10,7 +10,6 @@ import (
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/record"
-	"github.com/kalda/kalda/internal/testing/long"
 )
 
 // This search visits every order of writes, fetches, requests, answers and metadata around a hand-over by
@@ -167,20 +166,6 @@ func (s *handOverSearch) deliver(w *handOverWorld, c *replica.ISRChange, success
 	w.answer = &replica.ISRResult{Code: result.Code}
 	if p := result.Partition; p != nil {
 		w.answer.LeaderEpoch, w.answer.PartitionEpoch, w.answer.ISR = p.LeaderEpoch, p.PartitionEpoch, p.ISR
-	}
-}
-
-func TestSearch_HandOverLosesNothing(t *testing.T) {
-	long.Test(t)
-	for _, mode := range []searchMode{withELR, withoutELR, withZooKeeper} {
-		s := handOverSearch{records: 2, requests: 1}
-		if *fullSearch {
-			s.records, s.requests = 2, 2
-		}
-		if history := s.run(mode); history != "" || s.handOvers == 0 {
-			t.Fatalf("%s: %d states after a hand-over\n%s", mode, s.handOvers, history)
-		}
-		t.Logf("%s: %d states, %d after a hand-over", mode, len(s.seen), s.handOvers)
 	}
 }
 

@@ -1,3 +1,5 @@
+//go:build long
+
 package ztree
 
 import (
@@ -6,12 +8,10 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/format/jute"
-	"github.com/kalda/kalda/internal/testing/long"
 )
 
 // Closing a session with very many ephemerals leaves no memory behind.
 func TestCloseSession_FreesMemory(t *testing.T) {
-	long.Test(t)
 	heap := func() int64 {
 		runtime.GC()
 		var m runtime.MemStats

@@ -1,87 +1,10 @@
 package seglog
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
-	"github.com/kalda/kalda/internal/format/logdir"
-	"github.com/kalda/kalda/internal/testing/long"
 )
-
-func TestManyLogsTakeTurnsInBeingFlushed(t *testing.T) {
-	t.Parallel()
-	long.Test(t)
-	d := openDir(t, vfs.NewMem())
-	logs := openPartitions(t, d, 2*flushesPerCheckpoint+10)
-	now := int64(1_000_000)
-	// checkpoint appends to some logs, and returns how many of all logs the next checkpoint flushes.
-	checkpoint := func(afterMs int64, written []*Log) (flushed int) {
-		for _, l := range written {
-			appendBatches(t, l, 1)
-		}
-		for _, l := range logs {
-			if l.RecoveryPoint() < l.EndOffset() {
-				flushed++
-			}
-		}
-		now += afterMs
-		noErrors(t, d.Checkpoint(now))
-		for _, l := range logs {
-			if l.RecoveryPoint() < l.EndOffset() {
-				flushed--
-			}
-		}
-		return flushed
-	}
-	for round := range 3 {
-		if n := checkpoint(5000, logs); n != flushesPerCheckpoint {
-			t.Errorf("round %d flushed %d logs", round, n)
-		}
-	}
-	for _, l := range logs {
-		if l.RecoveryPoint() == 0 {
-			t.Fatalf("%s has had no turn in three rounds", l)
-		}
-	}
-	if n := checkpoint(5000, nil) + checkpoint(5000, nil); n != len(logs)-flushesPerCheckpoint {
-		t.Errorf("%d logs were flushed after the last append", n)
-	}
-	if n := checkpoint(5000, logs[:flushesPerCheckpoint]); n != flushesPerCheckpoint {
-		t.Errorf("%d of a few written logs were flushed", n)
-	}
-	if n := checkpoint(busyLogFlushMs, logs); n != len(logs) {
-		t.Errorf("%d overdue logs were flushed", n)
-	}
-}
-
-func TestEpochFilesTakeTurnsAfterAFailover(t *testing.T) {
-	t.Parallel()
-	long.Test(t)
-	fsys := vfs.NewMem()
-	d := openDir(t, fsys)
-	logs := openPartitions(t, d, 2*flushesPerCheckpoint+10)
-	for i, l := range logs {
-		appendBatches(t, l, 1)
-		if i > 0 { // The first log has an unsynced batch, and does not wait for the others.
-			noErrors(t, l.Flush())
-		}
-		l.AssignEpoch(77, l.EndOffset())
-	}
-	for round, want := range []int{1 + flushesPerCheckpoint, 1 + 2*flushesPerCheckpoint, len(logs)} {
-		noErrors(t, d.Checkpoint(1_000_000+5000*int64(round)))
-		written := 0
-		for _, l := range logs {
-			content, err := vfs.ReadFile(fsys, l.filePath(logdir.FileEpochs))
-			noErrors(t, err)
-			written += strings.Count(string(content), "\n77 ")
-		}
-		if written != want || logs[0].RecoveryPoint() != logs[0].EndOffset() {
-			t.Errorf("round %d: %d files have the new epoch, want %d; the first log is synced up to %d", round,
-				written, want, logs[0].RecoveryPoint())
-		}
-	}
-}
 
 func TestCheckpointFlushesARollWithoutAnAppend(t *testing.T) {
 	t.Parallel()

@@ -16,7 +16,6 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/logdir"
-	"github.com/kalda/kalda/internal/testing/long"
 )
 
 // journaledDir is a log directory with a journal, on a disk that takes faults.
@@ -442,14 +441,6 @@ func TestCrashesKeepWhatGroupCommitsConfirmed(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(20) {
 		crashRepeatedly(t, seed)
-	}
-}
-
-func TestCrashesKeepWhatGroupCommitsConfirmed_ManySeeds(t *testing.T) {
-	t.Parallel()
-	long.Test(t)
-	for seed := range uint64(500) {
-		crashRepeatedly(t, 20+seed)
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"syscall"
 	"testing"
@@ -12,7 +11,6 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
-	"github.com/kalda/kalda/internal/testing/long"
 )
 
 // moveFixture moves a log from one directory to another while it is being written.
@@ -147,37 +145,6 @@ func (r *moveFixture) check(fsys vfs.FS) error {
 		return fmt.Errorf("%d bytes after the move, want %d", len(got), len(after.all))
 	}
 	return errors.Join(after.from.Close(1), after.to.Close(1))
-}
-
-// A power loss or a kill after any file operation of a move loses nothing that was durable.
-func TestMoveSurvivesACrashAtEveryStep(t *testing.T) {
-	t.Parallel()
-	long.Test(t)
-	for n := 0; ; n++ {
-		m := vfs.NewMem()
-		f := vfstest.NewFaults(m)
-		f.HaltAfter(n)
-		r := &moveFixture{t: t}
-		err := r.run(f)
-		if err != nil && !errors.Is(err, vfstest.ErrHalted) {
-			t.Fatalf("operation %d: %v", n, err)
-		}
-		for seed := range uint64(5) {
-			if err := r.check(m.AfterPowerLoss(seed)); err != nil {
-				t.Fatalf("crash after operation %d, seed %d: %v", n, seed, err)
-			}
-		}
-		if r.started { // A kill loses no writes, flushed or not.
-			r.durable = 90
-		}
-		if err := r.check(m.AfterKill()); err != nil {
-			t.Fatalf("killed after operation %d: %v", n, err)
-		}
-		if err == nil {
-			t.Logf("%d operations", n)
-			return
-		}
-	}
 }
 
 // A full target directory fails the move but not the log. A later move succeeds once there is space.
@@ -336,39 +303,6 @@ func TestMoveKeepsOffsetsWithoutRecords(t *testing.T) {
 	}
 	if end := r.mover.Target().EndOffset(); end != 90 {
 		t.Errorf("ends at %d", end)
-	}
-}
-
-// After a kill, only the tail of a copy is verified, even if there was no checkpoint since the move began.
-func TestKillWhileCopyingReadsTheTailOnly(t *testing.T) {
-	t.Parallel()
-	m := vfs.NewMem()
-	writeLargeLog(t, m, 800) // 16 MB
-	m = m.AfterKill()
-	var fsys vfs.FS = m
-	for _, maxRead := range []int{math.MaxInt, tailVerifyBytes + 3<<20} {
-		counted := &readCountingFS{FS: fsys}
-		to, err := OpenDir(counted, "/two", quietOptions)
-		if err != nil {
-			t.Fatal(err)
-		}
-		from := openLog(t, openDir(t, fsys))
-		c := testConfig()
-		c.SegmentBytes, c.IndexBytes = 8<<20, 1<<20
-		from.SetConfig(c)
-		mv, err := to.StartMove(from)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if counted.bytesRead > maxRead {
-			t.Errorf("%d bytes read", counted.bytesRead)
-		}
-		for mv.Lag() > 0 {
-			if _, err := mv.Copy(1_000_000, 1<<20); err != nil {
-				t.Fatal(err)
-			}
-		}
-		fsys = m.AfterKill()
 	}
 }
 

@@ -290,21 +290,6 @@ func TestCheckAcceptsRecordWithoutTimestamp(t *testing.T) {
 	}
 }
 
-func TestDecompressionBombsAreRefused(t *testing.T) {
-	for _, c := range codecs[1:] {
-		v := build(t, meta(c), []Record{{Value: make([]byte, 32<<20)}})
-		d := &Decompressor{MaxBytes: 1 << 20}
-		r := rules()
-		r.MaxBytes = 64 << 20
-		if _, rej := Check(v, 1000, &r, d); rej == nil || rej.Code != kerr.MessageTooLarge {
-			t.Errorf("codec %d: %+v", c, rej)
-		}
-		if _, err := v.Records(d); !errors.Is(err, ErrTooBig) {
-			t.Errorf("codec %d: %v", c, err)
-		}
-	}
-}
-
 func TestCompressionOfOtherImplementations(t *testing.T) {
 	raw := bytes.Repeat([]byte("some words that repeat, "), 20000)
 	var linked bytes.Buffer

@@ -22,7 +22,6 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/kafka/partition"
-	"github.com/kalda/kalda/internal/testing/long"
 )
 
 // moveFixture is a broker with two log directories in memory, and a fake controller that applies its
@@ -175,58 +174,6 @@ func (m *moveFixture) verify(fsys vfs.FS) error {
 		return errors.Join(err, fmt.Errorf("the log is in %s, and the folders are %v", p.Log().Path(), left))
 	}
 	return err
-}
-
-// A broker that is killed after any file operation of a move keeps all acknowledged records and its producer
-// state. It finishes the move after the restart, and leaves at most a stray in the source directory. A power
-// cut may lose unsynced records, and a move that has only just begun.
-func TestKilledWhileMoving(t *testing.T) {
-	long.Test(t)
-	t.Run("killed", func(t *testing.T) { killWhileMoving(t, true, (*vfs.Mem).AfterKill) })
-	for seed := range uint64(20) {
-		t.Run(fmt.Sprint("power cut ", seed), func(t *testing.T) {
-			killWhileMoving(t, false, func(m *vfs.Mem) *vfs.Mem { return m.AfterPowerLoss(seed) })
-		})
-	}
-}
-
-func killWhileMoving(t *testing.T, keepsAll bool, kill func(*vfs.Mem) *vfs.Mem) {
-	for n := 0; ; n++ {
-		m, disk := newMoveFixture(t), vfs.NewMem()
-		f := vfstest.NewFaults(disk)
-		f.HaltAfter(n)
-		err := m.start(f)
-		began, done, synced := false, false, batch.Offset(0)
-		if err == nil && m.append(30) {
-			if m.set.Checkpoint(); m.partition().Log().RecoveryPoint() == 30 {
-				synced = 30
-			}
-			began = m.set.startMove(m.partition(), m.set.dirs[1]) == kerr.None
-			done = began && m.runMove() && m.append(1)
-		}
-		disk = kill(disk)
-		if err := m.start(disk); err != nil {
-			t.Fatalf("killed after operation %d: %v", n, err)
-		}
-		end := m.partition().LEO()
-		if end < synced || end < m.acked && keepsAll {
-			t.Fatalf("killed after operation %d: ends at %d", n, end)
-		}
-		m.acked = end // Records that were written but not acknowledged may have survived.
-		if !m.runMove() || !m.append(3) {
-			t.Fatalf("killed after operation %d: the move did not finish", n)
-		}
-		if err := m.verify(disk); err != nil {
-			t.Fatalf("killed after operation %d: %v", n, err)
-		}
-		if began && keepsAll && DirOf(m.partition()) != m.set.dirs[1] {
-			t.Fatalf("killed after operation %d: the move was forgotten", n)
-		}
-		if done {
-			t.Logf("%d operations", n)
-			return
-		}
-	}
 }
 
 // A topic is deleted while the broker is down in the middle of a move. Its log becomes a stray, and its

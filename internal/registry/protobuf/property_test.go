@@ -16,8 +16,6 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
-
-	"github.com/kalda/kalda/internal/testing/long"
 )
 
 // generator writes random schemas. Each declaration has a seed of its own, so that a second schema can differ
@@ -157,21 +155,14 @@ func checkAgainstLibrary(t *testing.T, s *parsed, data []byte) []byte {
 
 var groupKey = regexp.MustCompile(`"G(\d+)":`)
 
-func seeds(quick uint64) uint64 {
-	if long.Selected() {
-		return 10 * quick
-	}
-	return quick
-}
-
 func TestProperty_SchemaSurvivesPrinting(t *testing.T) {
-	for seed := range seeds(30) {
+	for seed := range uint64(30 * seedFactor) {
 		checkNothingIsLost(t, randomSchema(seed, nil))
 	}
 }
 
 func TestProperty_CodecAgreesWithLibrary(t *testing.T) {
-	for seed := range seeds(50) {
+	for seed := range uint64(50 * seedFactor) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		s := mustParse(t, randomSchema(seed, nil))
 		data := append(randomData(t, r, s), randomData(t, r, s)...) // Two messages in a row are merged.
@@ -185,7 +176,7 @@ func TestProperty_CodecAgreesWithLibrary(t *testing.T) {
 
 func TestProperty_CompatibleReaderKeepsData(t *testing.T) {
 	passed, exceptions := 0, map[string]int{}
-	for seed := range seeds(200) {
+	for seed := range uint64(200 * seedFactor) {
 		r := rand.New(rand.NewPCG(seed, 2))
 		writer, reader := mustParse(t, randomSchema(seed, nil)), mustParse(t, randomSchema(seed, r))
 		if reasons, _ := reader.CheckReads(writer); reasons != nil || reader.Canonical() == writer.Canonical() {

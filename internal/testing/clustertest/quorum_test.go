@@ -1,3 +1,5 @@
+//go:build long
+
 package clustertest
 
 import (
@@ -88,13 +90,6 @@ func (n *Node) setFeature(name string, level int16, kind int8) kerr.Code {
 	resp, err := req.RequestWith(n.cluster.t.Context(), n)
 	n.cluster.must(err)
 	return kerr.Code(resp.ErrorCode)
-}
-
-func wantOutcome(t *testing.T, got, want kerr.Code) {
-	t.Helper()
-	if got != want {
-		t.Fatalf("got %v, want %v", got, want)
-	}
 }
 
 // awaitReadiness waits until the node is ready or, given a reason, until it is not for that reason.

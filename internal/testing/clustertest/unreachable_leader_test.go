@@ -1,3 +1,5 @@
+//go:build long
+
 package clustertest
 
 import (
@@ -9,13 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/testing/long"
 )
 
 // withLeaderOnBroker2 runs a test in which broker 2 leads topic t, and brokers 3 and 4 follow.
 func withLeaderOnBroker2(t *testing.T, test func(*testing.T, *Cluster)) {
 	t.Helper()
-	long.Test(t)
 	config := Config{Controllers: 1, Brokers: 3, Properties: []string{"leader.imbalance.check.interval.seconds=10"}}
 	Run(t, config, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3, 4}, "min.insync.replicas=2")
@@ -139,7 +139,6 @@ func TestUnreachableLeader_StaysIfNobodyWouldLeadBetter(t *testing.T) {
 
 func TestUnreachableLeader_HandsOverInZooKeeperMode(t *testing.T) {
 	t.Parallel()
-	long.Test(t)
 	for _, isController := range []bool{false, true} {
 		t.Run(fmt.Sprint("controller ", isController), func(t *testing.T) {
 			Run(t, Config{ZooKeepers: 1, Brokers: 3}, func(t *testing.T, c *Cluster) {

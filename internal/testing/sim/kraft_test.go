@@ -15,7 +15,7 @@ const (
 
 var (
 	seedFlag  = flag.Uint64("sim.seed", 0, "run this seed alone")
-	seedsFlag = flag.Uint64("sim.seeds", 200, "how many seeds to run")
+	seedsFlag = flag.Uint64("sim.seeds", defaultSeeds, "how many seeds to run")
 )
 
 // scenario derives everything from the seed, so that the seed alone repeats it.

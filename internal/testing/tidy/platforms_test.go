@@ -1,3 +1,5 @@
+//go:build long
+
 package tidy
 
 import (
@@ -13,14 +15,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/kalda/kalda/internal/testing/long"
 )
 
 // TestTypesOnOtherPlatforms finds code that would not compile for a platform of the releases. A type check
 // takes seconds where a compilation of all dependencies takes minutes.
 func TestTypesOnOtherPlatforms(t *testing.T) {
-	long.Test(t)
 	for _, platform := range []string{"windows/amd64", "darwin/arm64", "linux/arm64"} {
 		t.Run(platform, func(t *testing.T) {
 			goos, goarch, _ := strings.Cut(platform, "/")

@@ -1,4 +1,4 @@
-//go:build unix
+//go:build long && unix
 
 package container_test
 
@@ -20,7 +20,6 @@ import (
 	"github.com/kalda/kalda/internal/format/textfile"
 	"github.com/kalda/kalda/internal/kafka/authn"
 	"github.com/kalda/kalda/internal/security/certs/certtest"
-	"github.com/kalda/kalda/internal/testing/long"
 	"github.com/kalda/kalda/internal/transport/porttest"
 )
 
@@ -40,7 +39,6 @@ import (
 //
 // {9092} is a free port, the same throughout a script, and {/} the container's root.
 func TestComposeEnvironments(t *testing.T) {
-	long.Test(t)
 	scripts, err := filepath.Glob("testdata/compose/*.txt")
 	must(t, err)
 	for _, path := range scripts {

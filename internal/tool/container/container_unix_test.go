@@ -1,4 +1,4 @@
-//go:build unix
+//go:build long && unix
 
 package container_test
 
@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -15,10 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kalda/kalda/internal/testing/long"
-	"github.com/kalda/kalda/internal/tool"
-	"github.com/kalda/kalda/internal/tool/cli"
-	"github.com/kalda/kalda/internal/tool/serve"
 	"github.com/kalda/kalda/internal/transport/porttest"
 )
 
@@ -26,13 +21,6 @@ import (
 // involved.
 
 const readyLine = "Transitioning from RECOVERY to RUNNING"
-
-func TestMain(m *testing.M) {
-	if filepath.Base(os.Args[0]) == "kalda" {
-		os.Exit(tool.Main(os.Args, cli.Servers{RunKafka: serve.Kafka, RunZooKeeper: serve.ZooKeeper}))
-	}
-	m.Run()
-}
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -115,7 +103,6 @@ func (im image) expectStartFailure(env []string, want string, args ...string) {
 const entryPoint = "/etc/kafka/docker/run"
 
 func TestComposeFile(t *testing.T) {
-	long.Test(t)
 	text, err := os.ReadFile("../../../compose.yaml")
 	must(t, err)
 	parts := regexp.MustCompile(`(?m)^  kafka-\d:$`).Split(string(text), -1) // what is shared, then each service
@@ -191,7 +178,6 @@ func TestTestcontainers(t *testing.T) {
 }
 
 func TestZooKeeperEnsemble(t *testing.T) {
-	long.Test(t)
 	servers, clients := "ZOO_SERVERS=", []string{porttest.Addr(t), porttest.Addr(t), porttest.Addr(t)}
 	for i, client := range clients {
 		servers += fmt.Sprintf("server.%d=%s%s;%s ", i+1, porttest.Addr(t), strings.TrimPrefix(porttest.Addr(t), "127.0.0.1"), client)

@@ -1,3 +1,5 @@
+//go:build long
+
 package migrate
 
 import (
@@ -16,7 +18,6 @@ import (
 	"github.com/kalda/kalda/internal/format/znode"
 	"github.com/kalda/kalda/internal/kafka/storage"
 	"github.com/kalda/kalda/internal/testing/clustertest"
-	"github.com/kalda/kalda/internal/testing/long"
 	"github.com/kalda/kalda/internal/transport"
 )
 
@@ -119,7 +120,6 @@ func (f fixture) crashAtEveryStep(n *clustertest.Node, o options, seeds ...uint6
 }
 
 func TestCrashAfterEveryOperationOfAMigration(t *testing.T) {
-	long.Test(t)
 	withStoppedCluster(t, 1, func(f fixture) {
 		n, seeds := f.Nodes[0], []uint64{clustertest.LoseUnsynced, clustertest.KeepUnsynced}
 		// As Kafka 2.7 leaves a topic: without an id.
@@ -141,7 +141,6 @@ func TestCrashAfterEveryOperationOfAMigration(t *testing.T) {
 }
 
 func TestCrashWhileCancellingARollback(t *testing.T) {
-	long.Test(t)
 	withStoppedCluster(t, 3, func(f fixture) {
 		f.convert(options{controllersOption: quorum}, f.Nodes...)
 		f.start(kraftFile)

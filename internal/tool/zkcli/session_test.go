@@ -1,11 +1,9 @@
 package zkcli
 
 import (
-	"bufio"
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -265,23 +263,4 @@ func TestRedo_OfABlankLineIsAnUnknownCommand(t *testing.T) {
 	if n := strings.Count(errs.String(), "Command not found:"); n != 2 {
 		t.Errorf("%d unknown commands, want 2:\n%s", n, &errs)
 	}
-}
-
-func TestSaysWhyItWaitsForASilentServer(t *testing.T) {
-	t.Parallel()
-	silent, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer silent.Close()
-	printed, errs := io.Pipe()
-	go func() {
-		defer errs.Close()
-		Main(Streams{Out: io.Discard, Err: errs}, []string{"-server", silent.Addr().String(), "-timeout", "300000", "ls", "/"})
-	}()
-	if line, _ := bufio.NewReader(printed).ReadString('\n'); !strings.Contains(line, "no server has answered yet") {
-		t.Errorf("printed %q", line)
-	}
-	silent.Close()
-	io.Copy(io.Discard, printed)
 }

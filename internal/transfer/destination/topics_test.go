@@ -1,3 +1,5 @@
+//go:build long
+
 package destination
 
 import (
@@ -11,7 +13,6 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/testing/clustertest"
-	"github.com/kalda/kalda/internal/testing/long"
 )
 
 func (f *fixture) settings() map[string]string {
@@ -93,7 +94,6 @@ func TestOnlyEmptyTopicsAreAdopted(t *testing.T) {
 }
 
 func TestTwoWritersPrepareManyTopics(t *testing.T) {
-	long.Test(t)
 	run(t, oneBroker, func(_ *testing.T, f *fixture) {
 		f.CreateTopic("t0", 1, 1)
 		var topics []Topic

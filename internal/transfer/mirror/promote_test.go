@@ -1,3 +1,5 @@
+//go:build long
+
 package mirror_test
 
 import (
@@ -8,7 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kalda/kalda/internal/testing/long"
 	"github.com/kalda/kalda/internal/transfer/mirror"
 )
 
@@ -162,7 +163,6 @@ func TestFailover_SaysWhatMayBeLost(t *testing.T) {
 
 func TestPromoteAndFailover_CanBeKilledAtEachWrite(t *testing.T) {
 	t.Parallel()
-	long.Test(t)
 	for name, run := range map[string]command{"promote": mirror.Promote, "failover": mirror.Failover} {
 		t.Run(name, func(t *testing.T) {
 			withPair(t, func(p *pair) {

@@ -1,3 +1,5 @@
+//go:build long
+
 package ensemble_test
 
 import (
@@ -19,7 +21,6 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/jute"
-	"github.com/kalda/kalda/internal/testing/long"
 	"github.com/kalda/kalda/internal/zookeeper/ensemble"
 )
 
@@ -32,7 +33,6 @@ type target interface {
 // TestLinearizable_PowerCut: a server whose power goes in the midst of writes, so that what wasn't synced is lost in part,
 // takes back nothing that it said, and what it never answered happened or didn't.
 func TestLinearizable_PowerCut(t *testing.T) {
-	long.Test(t)
 	r := rand.New(rand.NewPCG(1, 1))
 	runLinear(t, &powerCut{disk: vfs.NewMem(), rand: r}, 6, 40*time.Millisecond)
 }

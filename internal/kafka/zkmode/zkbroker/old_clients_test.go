@@ -1,3 +1,5 @@
+//go:build long
+
 package zkbroker_test
 
 import (

@@ -1,3 +1,5 @@
+//go:build long
+
 package zkcontroller_test
 
 import (
@@ -13,7 +15,6 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/znode"
 	"github.com/kalda/kalda/internal/kafka/controller"
-	"github.com/kalda/kalda/internal/testing/long"
 	"github.com/kalda/kalda/internal/zkclient"
 )
 
@@ -184,7 +185,6 @@ func TestReplicaMovedWhileDownIsDeleted(t *testing.T) {
 
 // One story is told once for each of its writes, with the controller dying, or losing the reply, at that one.
 func TestFailureAtEveryWrite(t *testing.T) {
-	long.Test(t)
 	for _, crash := range []bool{true, false} {
 		for n, reached := int32(1), true; reached && !t.Failed(); n++ {
 			run(t, func(r *rig) {

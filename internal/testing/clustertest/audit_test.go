@@ -1,4 +1,6 @@
-package audit_test
+//go:build long
+
+package clustertest
 
 import (
 	"errors"
@@ -8,12 +10,10 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-
-	"github.com/kalda/kalda/internal/testing/clustertest"
 )
 
-func TestAClusterLogsEachDeletionOnce(t *testing.T) {
-	for _, config := range []clustertest.Config{{Controllers: 1, Brokers: 2}, {ZooKeepers: 1, Brokers: 2}} {
+func TestAudit_LogsEachDeletionOnce(t *testing.T) {
+	for _, config := range []Config{{Controllers: 1, Brokers: 2}, {ZooKeepers: 1, Brokers: 2}} {
 		var done, refused atomic.Int32
 		config.Properties = []string{"kalda.topic.rules.protected.pattern=kept"}
 		config.OnLog = func(line string) {
@@ -25,7 +25,7 @@ func TestAClusterLogsEachDeletionOnce(t *testing.T) {
 			}
 		}
 		t.Run(fmt.Sprint(config.ZooKeepers, " ZooKeepers"), func(t *testing.T) {
-			clustertest.Run(t, config, func(t *testing.T, c *clustertest.Cluster) {
+			Run(t, config, func(t *testing.T, c *Cluster) {
 				c.CreateTopic("gone", 1, 2)
 				c.CreateTopic("kept", 1, 2)
 				results, err := c.Admin().DeleteTopics(t.Context(), "gone", "kept")

@@ -1,0 +1,5 @@
+//go:build long
+
+package protobuf
+
+const seedFactor = 10
