@@ -3,7 +3,7 @@ version: "2"
 
 run:
   timeout: 30m # CI runs the linter at a low priority, beside the cluster checks
-  build-tags: [processes, slowsyncs]
+  build-tags: [long, processes, slowsyncs]
 
 linters:
   default: none

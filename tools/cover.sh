@@ -1,27 +1,17 @@
 #!/usr/bin/env bash
 # cover.sh [raise]: how much of the statements of each core and disk package its own tests reach. Less than tools/coverage.txt says
 # is an error; "raise" writes down what there is now, where that is more. Floors only rise.
-# cover.sh pattern: prints a pattern with which `go test ./... -skip` leaves out the tests that this script runs.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 floors=tools/coverage.txt
 
-if [ "${1-}" = pattern ]; then
-  test_names() { find "$@" -name '*_test.go' -exec grep -hoE '^func (Test|Fuzz|Example)\w*' {} + | cut -d' ' -f2 | sort -u; }
-  measured=$(test_names internal/core internal/disk)
-  others=$(test_names . ! -path './internal/core/*' ! -path './internal/disk/*')
-  # A name that another package uses too stays out of the pattern, so that no test is lost.
-  echo "^($(comm -23 <(echo "$measured") <(echo "$others") | paste -sd'|'))\$"
-  exit
-fi
-
-out=$(go test -timeout 30m -run . -cover ./internal/{core,disk}/...) || { echo "$out"; exit 1; }
+out=$(go test -timeout 30m -tags long -cover ./internal/{core,disk}/...) || { echo "$out"; exit 1; }
 now=$(sed -n 's|^ok *\t[^\t]*/\(internal/[^\t]*\).*coverage: \([0-9]*\)\.\([0-9]\)% of.*|\1 \2.\3|p' <<<"$out")
 awk -v raise="${1-}" -v floors="$floors" '
   FILENAME != "-" { floor[$1] = $2; next }
   {
-    printf "%-28s %5.1f %%, at least %d\n", $1, $2, floor[$1]
-    if ($2 < floor[$1]) { print "cover: " $1 " has less than its floor"; low = 1 }
+    printf "%-4s %-28s %5.1f %%, at least %d\n", ($2 < floor[$1] ? "FAIL" : "ok"), $1, $2, floor[$1]
+    if ($2 < floor[$1]) low = 1
     if (int($2) - 1 > floor[$1]) floor[$1] = int($2) - 1 # random tests reach a little more or less
   }
   END {

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# fuzz.sh TIME [PART/PARTS | today]: runs the fuzz targets of the module for TIME each: all, every PARTS-th from the PART-th on,
-# or a twelfth that changes daily. What it finds is left in testdata/fuzz: commit it.
+# fuzz.sh TIME [PART/PARTS]: runs the fuzz targets of the module for TIME each: all, or every PARTS-th from the PART-th on.
+# What it finds is left in testdata/fuzz: commit it.
 #
 # FUZZ_ONLY is a regular expression that selects targets by "FILE:func NAME". Each process of a target may take FUZZ_MEMORY_MIB
 # of memory, by default 1024. An input that needs more ends its process, which is a finding. Only Linux enforces this.
@@ -10,7 +10,11 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 time=${1:-60s}
-part=$(tools/part.sh "${2-}")
+part=${2:-1/1}
+if ! [[ $part =~ ^([1-9][0-9]*)/([1-9][0-9]*)$ ]] || ((BASH_REMATCH[1] > BASH_REMATCH[2])); then
+  echo "$part is not a part such as 2/6" >&2
+  exit 2
+fi
 from=${part%/*} step=${part#*/}
 memory=${FUZZ_MEMORY_MIB:-1024}
 # The limit is on data, because Go reserves far more address space than it uses. GOMEMLIMIT keeps garbage from reaching it.
@@ -29,7 +33,7 @@ grep -rHoE '^func Fuzz[A-Za-z0-9_]+' --include='*_test.go' internal cmd raft | g
     target=${decl#func }
     echo "fuzz $(dirname "$file") $target"
     # An input that only reaches something new isn't worth the minute that making it small takes by default.
-    if ! go test -exec "$limited" "./$(dirname "$file")" -run '^$' -fuzz "^$target\$" -fuzztime "$time" -fuzzminimizetime 1s \
+    if ! go test -tags long -exec "$limited" "./$(dirname "$file")" -run '^$' -fuzz "^$target\$" -fuzztime "$time" -fuzzminimizetime 1s \
       </dev/null 2>&1 | tee "$out"; then
       ended_late || exit 1
       echo "fuzz: $target found nothing; its time ran out in the middle of a call"

@@ -1,43 +1,55 @@
 #!/usr/bin/env bash
-# race.sh [PART/PARTS | today]: runs the packages with goroutines under the race detector. That takes about 40 minutes on
-# 2 cores, so a part selects every PARTS-th of the tests of whole Kafka clusters, and every PARTS-th of the other packages.
+# race.sh [PART]...: runs tests under the race detector, by default all three parts.
+#
+#   data-path   the quick tests of the packages in which goroutines share records and znodes; CI runs this part
+#   clusters    the tests of whole Kafka clusters
+#   packages    all tests of all other packages that can have goroutines
+#
+# In Go 1.26, the timers of a synctest bubble share one context of the race detector, which can crash if two threads use it at
+# once (go.dev/issue/78156). So CI's part, and whole clusters on the virtual clock, get one processor. The detector still sees
+# each pair of accesses that nothing orders.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-part=$(tools/part.sh "${1-}")
-echo "race: part $part; to repeat it: make race PART=$part"
 
-select_part() { sed -n "${part%/*}~${part#*/}p"; }
-race() { CGO_ENABLED=1 go test -race -timeout 40m "$@"; }
+race() { CGO_ENABLED=1 go test -race -timeout 60m "$@"; }
 
-# In Go 1.26, the timers of a synctest bubble share one context of the race detector, which can crash if two threads use it at
-# once (go.dev/issue/78156). So whole clusters on the virtual clock get one processor.
-clusters() {
-  local selected
-  selected=$(sed -n 's/^func \(Test[A-Za-z0-9_]*\)(.*/\1/p' internal/testing/clustertest/*_test.go | sort | select_part |
-    paste -sd'|')
-  # These copy megabytes to a full disk for minutes of virtual time. Other FullDisk tests run the same code.
-  local slow='TestFullDisk_(AllFull|CatchUpSays|FollowerDoesNotJoin|FollowerStaysOut|LeaderRestart|NoHandOver)'
-  race -cpu 1 -run "^($selected)\$" -skip "^$slow" ./internal/testing/clustertest
+data_path() {
+  race -cpu 1 ./internal/kafka/{wire,broker,partition,waiting,fetcher,fetchsession,coordinator} \
+    ./internal/disk/{seglog,journal} ./internal/quorum ./internal/zookeeper/{ensemble,zabnet} ./internal/testing/clustertest
 }
 
-others() {
+clusters() {
+  # These copy megabytes to a full disk for minutes of virtual time. Other FullDisk tests run the same code.
+  local slow='TestFullDisk_(AllFull|CatchUpSays|FollowerDoesNotJoin|FollowerStaysOut|LeaderRestart|NoHandOver)'
+  race -tags long -cpu 1 -skip "^$slow" ./internal/testing/clustertest
+}
+
+packages() {
   # These repeat one sequential case for every byte or file operation.
   local slow='TestAnyOperationFailsOnce|TestCrashAfterEveryOperation|TestUnsyncedDamageEndsTheLog|TestFlippedBitCostsOneBatch|TestOneByteFlipped'
-  local package on_virtual_clock=() rest=()
-  for package in $(go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' \
-    ./raft ./embed ./recipes ./internal/{clock,peer,quorum,node,zookeeper,transport,kafka,disk,transfer,balancer,objectstore}/... | select_part); do
+  local tested package on_virtual_clock=() rest=() status=0
+  tested=$(go list -tags long -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./raft ./embed ./recipes ./internal/...)
+  for package in $tested; do
     case $package in
-    */zkmode/* | */recipes | */transfer/*) on_virtual_clock+=("$package") ;;
+    */internal/core/* | */internal/format/* | */internal/testing/*) ;;
+    */zkmode/* | */recipes | */transfer/* | */internal/registry | */tool/mirror) on_virtual_clock+=("$package") ;;
     *) rest+=("$package") ;;
     esac
   done
-  [ ${#on_virtual_clock[@]} -eq 0 ] || race -cpu 1 -run . "${on_virtual_clock[@]}" || return
-  [ ${#rest[@]} -eq 0 ] || race -run . -skip "^($slow)\$" "${rest[@]}"
+  race -tags long -cpu 1 "${on_virtual_clock[@]}" || status=$?
+  race -tags long -skip "^($slow)\$" "${rest[@]}" || status=$?
+  return $status
 }
 
-CGO_ENABLED=1 go build -race ./internal/node # Both halves would otherwise compile most of this at the same time.
-clusters &
-status=0
-others || status=$?
-wait $! || status=$?
-exit $status
+[ $# -gt 0 ] || set -- data-path clusters packages
+for part; do
+  case $part in
+  data-path) data_path ;;
+  clusters) clusters ;;
+  packages) packages ;;
+  *)
+    echo "race.sh: there is no part $part; the parts are data-path, clusters and packages" >&2
+    exit 2
+    ;;
+  esac
+done

@@ -30,14 +30,15 @@ jobs:
       - run: make build
       - run: make check
 
-  all:
-    name: All checks
+  ci:
+    name: The level ci
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+          fetch-depth: 0 # Some suites build the previous release.
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26"
@@ -46,8 +47,8 @@ jobs:
         with:
           init-shell: none
       # The script installs packages, and its suites create network namespaces. sudo would drop Go from PATH.
-      # Two suites start an engine that needs version 1 of cgroups, which this runner lacks.
-      - run: sudo env "PATH=$PATH" CI_MINUTES=600 .ci/run -skip containers,kubernetes
+      # The suite kubernetes starts an engine that needs version 1 of cgroups, which this runner lacks.
+      - run: sudo env "PATH=$PATH" .ci/run -skip kubernetes
 
   containers:
     name: The image on its real bases
@@ -67,9 +68,9 @@ jobs:
       - run: sudo env "PATH=$PATH" test/run -docker unix:///var/run/docker.sock containers
 
   race:
-    name: Race detector # .ci/run has time for only a part of it.
+    name: Race detector # .ci/run runs it only on the data path.
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v5
         with:
@@ -161,7 +162,7 @@ jobs:
       - run: sudo env "PATH=$PATH" test/run packages
 
   rollback:
-    name: The previous release # .ci/run has neither the history nor the time to build it.
+    name: The previous release # .ci/run has only the short forms of some of these suites.
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:

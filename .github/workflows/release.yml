@@ -42,6 +42,29 @@ jobs:
       contents: read
     uses: ./.github/workflows/ci.yml
 
+  suites:
+    name: The level all
+    needs: names
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    permissions:
+      contents: read
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+          fetch-depth: 0 # Some suites build the previous release.
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          cache: false # Root has a Go cache of its own.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: sudo env "PATH=$PATH" .ci/install all
+      # This runner lacks version 1 of cgroups. So the suite containers uses its engine, and kubernetes cannot run.
+      - run: sudo env "PATH=$PATH" test/run -jobs 5 -docker unix:///var/run/docker.sock -skip kubernetes all
+
   files:
     name: Archives, packages and chart
     needs: names
@@ -110,7 +133,7 @@ jobs:
 
   push:
     name: Push the image and the chart
-    needs: [names, ci, files, image]
+    needs: [names, ci, suites, files, image]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     env:

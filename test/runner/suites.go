@@ -2,12 +2,10 @@ package main
 
 import (
 	"cmp"
-	"errors"
 	"flag"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/kalda/kalda/test/suite"
 )
@@ -22,6 +20,7 @@ type spec struct {
 	pkg, pattern string // the folder of the tests, and the pattern for their names after "Test"
 	shortPattern string // replaces pattern in a short run
 	command      func() string
+	defaultSeed  int64 // the seed of the tests in pkg if -seed is not given; with 0, they choose their own
 }
 
 const (
@@ -43,6 +42,11 @@ func shell(name, about string, command func() string) spec {
 	return spec{name: name, about: about, command: command}
 }
 
+func fixed(name, command, about string) spec {
+	return shell(name, about, func() string { return command })
+}
+
+func (s spec) needing(programs string) spec  { s.needs = programs; return s }
 func (s spec) with(libraries ...string) spec { s.libraries = libraries; return s }
 func (s spec) ifShort(pattern string) spec   { s.shortPattern = pattern; return s }
 func (s spec) alone() spec                   { s.exclusive = true; return s }
@@ -131,7 +135,6 @@ var suites = []spec{
 	tests("lifecycle-oracles", "test/lifecycle", "Oracles", lifecycle, "that suite notices a loss, a failed client, an alert and a stranger"),
 
 	tests("behaviour", "test/released/behaviour", "Replay", scripts, "scripts and programs get the results that each release gave them"),
-	tests("record-behaviour", "test/released/behaviour", "Record", scripts+" git", "records those results again, from each release's code"),
 	tests("rollback-folders", "test/storage", "Rollback_.*", "git", "Kafka's and ZooKeeper's directories pass to the previous release and back"),
 	tests("rollback-features", "test/released/behaviour", "Rollback", scripts+" git", "so do tiered topics, schemas, backups, damaged logs and the folders of package raft"),
 	tests("rollback-cluster", "test/migration", "Rollback", workload+" git", "three nodes of the previous release are upgraded and rolled back, under load"),
@@ -185,12 +188,18 @@ var suites = []spec{
 	tests("memory-cgroup", "test/memory", "Container_.*", "root", "Kafka and ZooKeeper survive their heaviest work in a control group of 128 MiB").
 		ifShort("Container_Workload"),
 
-	shell("long", "all tests of go test ./..., including the long ones that it skips", func() string {
-		return "go test -timeout 30m -run . ./..."
-	}).alone(),
-	shell("released-formats", "each release's interfaces still exist, and its data still opens", func() string {
-		return goTest + "-run . ./test/released"
-	}),
+	fixed("quick", "go test ./...", "each package's own tests, and a few on whole clusters").alone(),
+	fixed("lint", "nice make lint REQUIRE_LINTERS=1 && echo ok lint", "the linters of all languages").
+		needing(workload + " make git shellcheck python3 node npm"),
+	fixed("long", "tools/long.sh", "the packages that have tests behind the build tag long, but not those of cover").alone(),
+	fixed("cover", "tools/cover.sh", "all tests of core and disk, which must reach their floors of coverage"),
+	fixed("race-data-path", "tools/race.sh data-path", "the race detector on the quick tests of the packages that carry records and znodes").
+		needing("gcc").alone(),
+	fixed("race-clusters", "tools/race.sh clusters", "the race detector on whole Kafka clusters").needing("gcc"),
+	fixed("race-packages", "tools/race.sh packages", "the race detector on all tests of the packages with goroutines").needing("gcc"),
+	shell("explore-kafka", "the fault explorer finds no violation in -rounds seeds", explore("kafka", 2000, 100)).needing("make"),
+	shell("explore-zookeeper", "nor does the explorer for ZooKeeper", explore("zookeeper", 2000, 100)).needing("make"),
+	fixed("released-formats", goTest+"./test/released", "each release's interfaces still exist, and its data still opens"),
 	shell("sim", "the metadata quorum in a simulation: -rounds seeds, or one -seed", func() string {
 		return goTest + "./internal/testing/sim" + simFlags("-run TestKRaft")
 	}),
@@ -207,7 +216,7 @@ var suites = []spec{
 		return fmt.Sprint("cd examples/raftkv && ", goTest, "-timeout 30m -v -rounds ", rounds(100, 10), " -seed ", seedOr1())
 	}),
 	shell("stress", "all unit tests in random order, with more threads than cores", func() string {
-		return fmt.Sprintf("for round in $(seq %d); do GOMAXPROCS=$((round * 8)) go test -p 6 -count=1 -shuffle=on -timeout 0 -run . ./... || exit; done",
+		return fmt.Sprintf("for round in $(seq %d); do GOMAXPROCS=$((round * 8)) go test -p 6 -count=1 -shuffle=on -timeout 0 -tags long ./... || exit; done",
 			rounds(5, 1))
 	}).alone(),
 	shell("canaries-kafka", "the fault explorer finds each planted bug", canaries("internal/testing/explorer")),
@@ -223,81 +232,9 @@ var suites = []spec{
 	shell("bench-raft", "compares package raft with hashicorp/raft", func() string { return "go -C bench/raft run ." }).alone(),
 }
 
-// group is a name for several suites or other groups. With -short, short replaces members if it is set.
-type group struct{ name, members, short string }
-
-var groups = []group{
-	{"smoke", "java-smoke java-clients", ""},
-	{"kafka-clients", "java-tools java-clients java-groups java-share kcat kafka-python confluent kafkajs sarama franz-go serializers", ""},
-	{"zk", "zk-words zk-differential go-zookeeper zk-c zk-node kazoo zk-java curator", ""},
-	{"storage", "disk-from-kalda disk-from-apache zk-disk-from-kalda zk-disk-from-apache compaction", ""},
-	{"applications", "streams flink spring", ""},
-	{"compat", "kafka-clients zk storage kafka-responses kafka-39-on-zk exactly-once applications", ""},
-	{"chaos", "chaos-kraft chaos-zkmode chaos-blackouts chaos-canary", ""},
-	{"mixed", "mixed-44 mixed-39 mixed-snapshots", "mixed-44"},
-	{"mirror", "mirror-44 mirror-28", "mirror-44"},
-	{"mixed-versions", "mixed-40 mixed-41 mixed-42 mixed-43", ""},
-	{"zkmode", "zkmode-dist zkmode-tools zkmode-on-zk zkmode-28 zkmode-39 migrate-28 migrate-kalda migrate-online", "zkmode-28 zkmode-dist"},
-	{"tiered", "tiered-file tiered-s3 tiered-mixed", "tiered-file"},
-	{"security-kafka", "mixed-secure logins strimzi key-stores security-parsers", ""},
-	{"security", "security-zk security-kafka acl", ""},
-	{"linearizability", "linearizability-ensemble linearizability-standalone", ""},
-	{"packages", "deb rpm reproducible", "deb"},
-	{"rollback", "rollback-cluster rollback-ensemble rollback-folders rollback-features", ""},
-	{"released", "behaviour previous-manual rollback released-formats", ""},
-	{"faults", "disk-faults memory-limit", ""},
-	{"canaries", "canaries-kafka canaries-zookeeper", ""},
-	// CI always runs these. The longest come first, so that the jobs end at about the same time.
-	{"ci", "zkmode lifecycle chaos-kraft chaos-zkmode chaos-blackouts mixed mirror failover mixed-secure zk-mixed linearizability drills behaviour manual previous-manual backup backup-file balancing tiered start-scripts", ""},
-	// CI runs as many of these as it has time for.
-	{"ci-extra", "clock-jumps security-parsers key-stores java-clients kubernetes chart logins avro console strimzi acl memory-cgroup java-smoke differential avro-confluent streams-backups raftkv security-zk containers schema-formats recipes curator-tests flink spring chaos-canary", ""},
-}
-
-// choose returns the suites that the names stand for, each once.
-func choose(names []string, short bool) (chosen []spec, _ error) {
-	if len(names) == 0 {
-		return nil, errors.New("name a suite or a group; -list shows them")
-	}
-	for len(names) > 0 {
-		name := names[0]
-		names = names[1:]
-		named := func(s spec) bool { return s.name == name }
-		if i := slices.IndexFunc(groups, func(g group) bool { return g.name == name }); i >= 0 {
-			members := groups[i].members
-			if short {
-				members = cmp.Or(groups[i].short, members)
-			}
-			names = append(strings.Fields(members), names...)
-		} else if i := slices.IndexFunc(suites, named); i < 0 {
-			return nil, fmt.Errorf("there is no suite or group %q; -list shows them", name)
-		} else if !slices.ContainsFunc(chosen, named) {
-			chosen = append(chosen, suites[i])
-		}
-	}
-	return chosen, nil
-}
-
-// leaveOut removes the suites and groups of a comma-separated list, and says so.
-func leaveOut(chosen []spec, names string) ([]spec, error) {
-	if names == "" {
-		return chosen, nil
-	}
-	skipped, err := choose(strings.Split(names, ","), false)
-	for _, skip := range skipped {
-		fmt.Printf("%s: not run: -skip names it\n", skip.name)
-		chosen = slices.DeleteFunc(chosen, func(s spec) bool { return s.name == skip.name })
-	}
-	return chosen, err
-}
-
-// rotate changes the order of the suites by step places each day, so that each soon stands among the first.
-func rotate(chosen []spec, step int, now time.Time) []spec {
-	if len(chosen) == 0 {
-		return nil
-	}
-	day := int(now.Unix() / (24 * 60 * 60))
-	first := day * step % len(chosen)
-	return slices.Concat(chosen[first:], chosen[:first])
+// recorders are run like suites, but rewrite files of the repository and check nothing. So no level has them.
+var recorders = []spec{
+	tests("record-behaviour", "test/released/behaviour", "Record", scripts+" git", "records the results for the suite behaviour again, from each release's code"),
 }
 
 func (s spec) testPattern() string {
@@ -316,15 +253,23 @@ func (s spec) commandLine() []string {
 		"go", "test", "-tags=processes", "-vet=off", "-count=1", "-timeout=0", "-v", "./" + s.pkg,
 		"-run=^Test" + s.testPattern() + "$", fmt.Sprint("-short=", *short),
 	}
-	flag.Visit(func(f *flag.Flag) {
-		if !slices.Contains([]string{"short", "jobs", "skip", "within", "v"}, f.Name) {
-			args = append(args, "-"+f.Name+"="+f.Value.String())
-		}
-	})
-	return args
+	if s.defaultSeed != 0 && *suite.SeedFlag == 0 {
+		args = append(args, fmt.Sprint("-seed=", s.defaultSeed))
+	}
+	return append(args, suiteFlags()...)
 }
 
-const goTest = "go test -count=1 -timeout 0 "
+// suiteFlags returns the flags that the runner was given for the suites.
+func suiteFlags() (flags []string) {
+	flag.Visit(func(f *flag.Flag) {
+		if !slices.Contains([]string{"short", "jobs", "skip", "again", "v"}, f.Name) {
+			flags = append(flags, "-"+f.Name+"="+f.Value.String())
+		}
+	})
+	return flags
+}
+
+const goTest = "go test -tags long -count=1 -timeout 0 "
 
 func rounds(full, ifShort int) int {
 	if *short {
@@ -340,6 +285,12 @@ func simFlags(forOneSeed string) string {
 		return fmt.Sprintf(" %s -sim.seed=%d", forOneSeed, *suite.SeedFlag)
 	}
 	return fmt.Sprint(" -sim.seeds=", rounds(200, 200))
+}
+
+func explore(system string, seeds, ifShort int) func() string {
+	return func() string {
+		return fmt.Sprintf("make explore SYSTEM=%s SEED=%d SEEDS=%d", system, seedOr1(), rounds(seeds, ifShort))
+	}
 }
 
 func canaries(explorer string) func() string {

@@ -7,9 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
-
-	"github.com/kalda/kalda/test/launch"
 )
 
 func TestGroupsNameSuites(t *testing.T) {
@@ -25,44 +22,64 @@ func TestGroupsNameSuites(t *testing.T) {
 	}
 }
 
-func TestLeaveOut(t *testing.T) {
-	chosen, _ := choose([]string{"smoke", "deb", "rpm"}, false)
-	left, err := leaveOut(chosen, "smoke,rpm")
-	if err != nil || len(left) != 1 || left[0].name != "deb" {
-		t.Errorf("left %v, %v; want only deb", left, err)
+func TestEverySuiteIsInALevel(t *testing.T) {
+	all, err := choose([]string{levelAll}, true)
+	if err != nil {
+		t.Fatal(err)
 	}
-	if _, err := leaveOut(left, "no-such-suite"); err == nil {
-		t.Error("an unknown name was accepted")
+	for _, s := range suites {
+		if !hasSuite(all, s.name) {
+			t.Errorf("the suite %s is in no level: add it to one in levels.go", s.name)
+		}
+	}
+	for _, s := range recorders {
+		if hasSuite(all, s.name) {
+			t.Errorf("%s rewrites files, and must be in no level", s.name)
+		}
 	}
 }
 
-func TestRotationBeginsWithEverySuiteWithinAWeek(t *testing.T) {
-	const jobs = 4
-	extra, _ := choose([]string{"ci-extra"}, true)
-	began := map[string]bool{}
-	for day := range 7 {
-		today := rotate(extra, jobs, time.Date(2027, 1, day, 12, 0, 0, 0, time.UTC))
-		if len(today) != len(extra) {
-			t.Fatalf("%d of %d suites remain", len(today), len(extra))
+func TestEachLevelIncludesTheOneBefore(t *testing.T) {
+	for i, l := range levels {
+		members := strings.Fields(l.members)
+		if i > 0 && !slices.Contains(members, levels[i-1].name) {
+			t.Errorf("the level %s does not include %s", l.name, levels[i-1].name)
 		}
-		for _, s := range today[:jobs] {
-			began[s.name] = true
+		for _, name := range members {
+			if !isLevel(name) && !hasSuite(suites, name) {
+				t.Errorf("the level %s names %s; want only suites and levels", l.name, name)
+			}
 		}
-	}
-	if len(began) != len(extra) {
-		t.Errorf("only these of %d suites came first: %v", len(extra), began)
 	}
 }
 
-func TestWithinStopsAfterTheFirstJobs(t *testing.T) {
-	defer func(j int, w time.Duration) { *jobs, *within = j, w }(*jobs, *within)
-	env := &launch.Env{Ctx: t.Context()}
-	// A suite whose needs are missing gets its result without a process.
-	chosen := slices.Repeat([]spec{{name: "s", needs: "no-such-program"}}, 5)
-	for limit, want := range map[time.Duration]int{0: 5, time.Hour: 5, time.Nanosecond: 2} {
-		*jobs, *within = 2, limit
-		if got := len(runAll(env, chosen)); got != want {
-			t.Errorf("-within %v: %d suites started, want %d", limit, got, want)
+func TestNamesAreUnique(t *testing.T) {
+	var names []string
+	for _, s := range slices.Concat(suites, recorders) {
+		names = append(names, s.name)
+	}
+	for _, g := range groups {
+		names = append(names, g.name)
+	}
+	for _, l := range levels {
+		names = append(names, l.name)
+	}
+	for i, name := range names {
+		if slices.Contains(names[:i], name) {
+			t.Errorf("%s names more than one suite, group or level", name)
+		}
+	}
+}
+
+func TestOnlyLevelsFixTheSeed(t *testing.T) {
+	for name, want := range map[string]bool{"ci": true, levelAll: true, "chaos": false} {
+		chosen, err := choose([]string{name}, true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		chaos := chosen[slices.IndexFunc(chosen, func(s spec) bool { return s.name == "chaos-kraft" })]
+		if args := chaos.commandLine(); slices.Contains(args, "-seed=1") != want {
+			t.Errorf("%s runs %q; want a fixed seed: %t", name, args, want)
 		}
 	}
 }
@@ -85,7 +102,7 @@ func TestSuitesAndTestsMatch(t *testing.T) {
 		}
 		for _, test := range regexp.MustCompile(`(?m)^func Test(\w+)\(t `).FindAllStringSubmatch(string(text), -1) {
 			found := false
-			for _, s := range suites {
+			for _, s := range slices.Concat(suites, recorders) {
 				top, _, _ := strings.Cut(s.pattern, "$/")
 				if filepath.Dir(file) == "../../"+s.pkg && regexp.MustCompile("^"+top+"$").MatchString(test[1]) {
 					found, used[s.name] = true, true
