@@ -4,8 +4,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
@@ -24,7 +22,7 @@ type Sessions struct {
 	tick    int64
 	nextID  SessionID
 	byID    map[SessionID]*session
-	buckets *btree.Map[int64, map[SessionID]struct{}]
+	buckets orderedMap[int64, map[SessionID]struct{}]
 }
 
 type session struct {
@@ -45,7 +43,7 @@ func NewSessions(server uint8, now, tick int64) *Sessions {
 	}
 	return &Sessions{
 		tick: max(1, tick), nextID: SessionID(first), byID: map[SessionID]*session{},
-		buckets: btree.NewMap[int64, map[SessionID]struct{}](0),
+		buckets: newOrderedMap[int64, map[SessionID]struct{}](),
 	}
 }
 

@@ -5,8 +5,6 @@ import (
 	"math"
 	"strings"
 
-	"github.com/tidwall/btree"
-
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
@@ -24,9 +22,9 @@ type View struct {
 	overhead       int64
 	padding        int64
 	quotaNodeCount int
-	acls           *btree.Map[int64, *aclEntry]
-	sessions       *btree.Map[SessionID, int32]
-	ephemeralIndex *btree.Map[string, struct{}]
+	acls           orderedMap[int64, *aclEntry]
+	sessions       orderedMap[SessionID, int32]
+	ephemeralIndex orderedMap[string, struct{}]
 }
 
 // Zxid returns the zxid of the last transaction in the view.
@@ -134,7 +132,7 @@ func (v *View) Ephemerals(id SessionID, prefix string) []string {
 	return ephemeralsOf(v.ephemeralIndex, v.ephemeralTypes, id, prefix)
 }
 
-func ephemeralsOf(m *btree.Map[string, struct{}], k *ephemeralTypes, id SessionID, prefix string) []string {
+func ephemeralsOf(m orderedMap[string, struct{}], k *ephemeralTypes, id SessionID, prefix string) []string {
 	out := []string{}
 	if k.sessionOf(int64(id)) != id {
 		return out
@@ -179,17 +177,27 @@ func (v *View) EphemeralOwners() iter.Seq2[SessionID, []string] {
 // DeadSessions returns the sessions that own ephemeral znodes but are not in the session table. It visits
 // only one znode of each owner.
 func (v *View) DeadSessions() (dead []SessionID) {
-	keys := v.ephemeralIndex.Iter()
-	for more := keys.First(); more; {
-		owner, _ := splitEphemeralIndexKey(keys.Key())
+	for owner, found := v.firstOwnerFrom(math.MinInt64); found; owner, found = v.firstOwnerFrom(owner + 1) {
 		if id := v.ephemeralTypes.sessionOf(owner); id != 0 {
 			if _, alive := v.sessions.Get(id); !alive {
 				dead = append(dead, id)
 			}
 		}
-		more = owner < math.MaxInt64 && keys.Seek(ephemeralIndexKey(owner+1, ""))
+		if owner == math.MaxInt64 {
+			break
+		}
 	}
 	return dead
+}
+
+// firstOwnerFrom returns the lowest ephemeralOwner in the index that is at least from.
+func (v *View) firstOwnerFrom(from int64) (owner int64, found bool) {
+	v.ephemeralIndex.Ascend(ephemeralIndexKey(from, ""), func(key string, _ struct{}) bool {
+		owner, _ = splitEphemeralIndexKey(key)
+		found = true
+		return false
+	})
+	return owner, found
 }
 
 // ExpiredNodes returns at most limit containers and TTL znodes that have expired at now. The driver submits a
