@@ -29,7 +29,7 @@ var groupStates = []struct {
 
 // registerGroups exposes the group coordinator's counters.
 func (n *Node) registerGroups() {
-	m := &n.groups.Metrics
+	m := n.groups.Metrics
 	n.registerShards(groupMetrics, m)
 	n.reg.Counter(counter(groupMetrics+"loaded_records_total", "Records that the coordinator replayed when it loaded its partitions."),
 		&m.LoadedRecords)
@@ -101,7 +101,7 @@ func (n *Node) registerShards(of string, m *coordinator.Metrics) {
 
 // registerShares exposes the share coordinator's metrics.
 func (n *Node) registerShares() {
-	n.registerShards(shareMetrics, &n.shares.Metrics)
+	n.registerShards(shareMetrics, n.shares.Metrics)
 	writes := &n.metrics.broker.ShareWrites
 	n.reg.Func(counter(shareMetrics+"write_total", "Writes of share group state to this broker's share coordinators."),
 		func() float64 { return float64(writes.Count()) })

@@ -366,7 +366,7 @@ func TestRequestsWhileAShardIsLoading(t *testing.T) {
 		}
 		if g.Metrics.LoadedRecords.Load() != maxInlineLoadOffsets+1 || g.Metrics.Active.Load() != 1 ||
 			g.Metrics.Loading.Load() != 0 {
-			t.Errorf("metrics: %+v", &g.Metrics)
+			t.Errorf("metrics: %+v", g.Metrics)
 		}
 	})
 }
@@ -442,4 +442,8 @@ func TestApacheSegmentsLoad(t *testing.T) {
 			t.Errorf("%d records skipped", g.Metrics.SkippedOnLoad.Load())
 		}
 	})
+}
+
+func runtimeOf(g *Groups) *shardRuntime[group.Input, group.Output] {
+	return g.Runtime.(*shardRuntime[group.Input, group.Output])
 }

@@ -102,7 +102,7 @@ func TestAFailedShardLimitsItsWaitingDeletions(t *testing.T) {
 			g.DeleteTopicOffsets(&group.TopicsDeleted{Topics: []string{"t"}})
 		}
 		synctest.Wait()
-		if n := len(g.shards[0].deletionsWaitingForLoad()); n != 3 {
+		if n := len(runtimeOf(g).shards[0].deletionsWaitingForLoad()); n != 3 {
 			t.Errorf("%d deletions wait, want 3", n)
 		}
 	})

@@ -14,7 +14,8 @@ import (
 
 // Groups is the group coordinator, which runs over __consumer_offsets.
 type Groups struct {
-	*Runtime[group.Input, group.Output]
+	Runtime[group.Input, group.Output]
+	Metrics       *Metrics
 	RecordMetrics *GroupMetrics
 }
 
@@ -74,7 +75,7 @@ func NewGroups(cfg Config, groups group.Config, seed func() [32]byte) *Groups {
 	if cfg.ZooKeeperMode {
 		r.classify, r.needsNoCommit = classifyZooKeeperGroupInput, isHeartbeat
 	}
-	return &Groups{r, m}
+	return &Groups{Runtime: r, Metrics: &r.Metrics, RecordMetrics: m}
 }
 
 // timedOutGroupReply returns what a request gets instead of a reply that has waited too long for a commit.

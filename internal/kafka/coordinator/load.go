@@ -18,7 +18,7 @@ const loadRetryPause = 5 * time.Second
 //
 // A new leader's log may end with records that no other replica has. They are replayed, but until the high
 // watermark has passed those records, the shard sends no reply and requests no transaction marker. The
-// exceptions are the replies that Runtime.needsNoCommit selects, and reads during a stall (see stall.go).
+// exceptions are the replies that needsNoCommit selects, and reads during a stall (see stall.go).
 func (s *shard[In, Out]) load() {
 	defer s.rt.wg.Done()
 	clock := s.rt.cfg.Clock

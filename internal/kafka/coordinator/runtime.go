@@ -13,8 +13,19 @@ import (
 )
 
 // Runtime runs a core for every partition of an internal topic that this node leads. Its methods may be
-// called from any goroutine.
-type Runtime[In Input[Out], Out any] struct {
+// called from any goroutine; shardRuntime describes them.
+//
+// It is an interface so that the importers of this package do not compile the generic shards again.
+type Runtime[In Input[Out], Out any] interface {
+	Lead(partition, epoch int32, log Log)
+	Resign(partition, epoch int32)
+	Submit(partition int32, in In, done func(Out))
+	SubmitToAll(in In, mustDeliver bool, done func([]Out))
+	Close()
+}
+
+// shardRuntime is the Runtime of all three coordinators.
+type shardRuntime[In Input[Out], Out any] struct {
 	cfg     Config
 	newCore func(*shard[In, Out]) Core[In, Out]
 	Metrics Metrics
@@ -48,9 +59,9 @@ const maxInlineLoadOffsets = 2000
 // newRuntime returns a Runtime without shards.
 func newRuntime[In Input[Out], Out any](
 	cfg Config, newCore func(*shard[In, Out]) Core[In, Out],
-) *Runtime[In, Out] {
+) *shardRuntime[In, Out] {
 	cfg.applyDefaults()
-	return &Runtime[In, Out]{
+	return &shardRuntime[In, Out]{
 		cfg: cfg, newCore: newCore, shards: map[int32]*shard[In, Out]{},
 		loadSlots: make(chan struct{}, MaxConcurrentLoads), rateLimitedLog: obs.RateLimited(cfg.Log),
 		classify:      func(In) requestKind { return ordinaryRequest },
@@ -64,7 +75,7 @@ func newRuntime[In Input[Out], Out any](
 // A shard on a ContinuousLog that still leads is kept, because nothing else has changed its log. Otherwise a
 // new epoch loads the shard again, even without a Resign in between. If this node caught up from a metadata
 // snapshot, it may never have seen that another node led the partition and wrote to it meanwhile.
-func (r *Runtime[In, Out]) Lead(partition, epoch int32, log Log) {
+func (r *shardRuntime[In, Out]) Lead(partition, epoch int32, log Log) {
 	end := log.LEO()
 	r.mu.Lock()
 	old := r.shards[partition]
@@ -119,7 +130,7 @@ func stillLeads(log Log) bool {
 // Resign tells the runtime that this node no longer leads a partition as of the given leader epoch. All
 // waiting requests are answered with NOT_COORDINATOR. The call is ignored if the shard belongs to a later
 // epoch.
-func (r *Runtime[In, Out]) Resign(partition, epoch int32) {
+func (r *shardRuntime[In, Out]) Resign(partition, epoch int32) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if s := r.shards[partition]; s != nil && s.epoch <= epoch {
@@ -130,7 +141,7 @@ func (r *Runtime[In, Out]) Resign(partition, epoch int32) {
 
 // Submit queues a request for the shard of a partition. done is called with the reply, on any goroutine and
 // possibly before Submit returns. It must not block.
-func (r *Runtime[In, Out]) Submit(partition int32, in In, done func(Out)) {
+func (r *shardRuntime[In, Out]) Submit(partition int32, in In, done func(Out)) {
 	r.mu.RLock()
 	s := r.shards[partition]
 	r.mu.RUnlock()
@@ -150,7 +161,7 @@ func (r *Runtime[In, Out]) Submit(partition int32, in In, done func(Out)) {
 // order of their partitions. It leaves out the shards that were loaded from an empty log and have had no
 // request since. If mustDeliver is set, the request waits for shards that are not loaded yet; see
 // shard.submit.
-func (r *Runtime[In, Out]) SubmitToAll(in In, mustDeliver bool, done func([]Out)) {
+func (r *shardRuntime[In, Out]) SubmitToAll(in In, mustDeliver bool, done func([]Out)) {
 	r.mu.RLock()
 	shards := make([]*shard[In, Out], 0, len(r.shards))
 	for _, s := range r.shards {
@@ -180,7 +191,7 @@ func (r *Runtime[In, Out]) SubmitToAll(in In, mustDeliver bool, done func([]Out)
 }
 
 // Close closes all shards, as Resign does, and waits for their goroutines to end.
-func (r *Runtime[In, Out]) Close() {
+func (r *shardRuntime[In, Out]) Close() {
 	r.mu.Lock()
 	shards := slices.Collect(maps.Values(r.shards))
 	clear(r.shards)

@@ -45,7 +45,7 @@ const (
 // shard runs the core of one partition during one leader epoch, or several on a ContinuousLog. At most one
 // goroutine runs a shard at a time, and the field running is true while that goroutine exists.
 type shard[In Input[Out], Out any] struct {
-	rt           *Runtime[In, Out]
+	rt           *shardRuntime[In, Out]
 	partition    int32
 	epoch        int32           // the partition's leader epoch, guarded by rt.mu
 	epochCtx     context.Context // ends when the shard is closed

@@ -8,15 +8,19 @@ import (
 )
 
 // Shares is the share coordinator, which runs over __share_group_state.
-type Shares = Runtime[share.Input, *share.Answer]
+type Shares struct {
+	Runtime[share.Input, *share.Answer]
+	Metrics *Metrics
+}
 
 // NewShares returns the share coordinator. It writes a snapshot of a share partition after updatesPerSnapshot
 // updates.
 func NewShares(cfg Config, updatesPerSnapshot int) *Shares {
 	cfg.Topic = "__share_group_state"
-	return newRuntime(cfg, func(s *shard[share.Input, *share.Answer]) Core[share.Input, *share.Answer] {
+	r := newRuntime(cfg, func(s *shard[share.Input, *share.Answer]) Core[share.Input, *share.Answer] {
 		return &shareCore{share.NewCoordinator(updatesPerSnapshot), s.rt.cfg.Log}
 	})
+	return &Shares{Runtime: r, Metrics: &r.Metrics}
 }
 
 // shareCore adapts share.Coordinator to the Core interface. It has no timers: periodic work, such as

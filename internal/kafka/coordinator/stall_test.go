@@ -129,7 +129,7 @@ func TestAListingDoesNotTimeOutWhileCommitsAreSlow(t *testing.T) {
 			listing := make(chan txn.Output, 1)
 			x.Submit(0, &txn.List{LongerThan: -1}, func(out txn.Output) { listing <- out })
 			for _, committed := range log.waiting[:commits] {
-				time.Sleep(x.cfg.WriteTimeout * 4 / 5)
+				time.Sleep(x.Runtime.(*shardRuntime[txn.Input, txn.Output]).cfg.WriteTimeout * 4 / 5)
 				committed(kerr.None)
 			}
 			synctest.Wait()
@@ -155,7 +155,7 @@ func TestAReadKeepsItsPlaceThroughShortStalls(t *testing.T) {
 				synctest.Wait()
 				replicated := log.waiting[len(log.waiting)-1]
 				g.Submit(0, commitRequest("a", 3), func(group.Output) {})
-				time.Sleep(g.cfg.WriteTimeout + time.Second)
+				time.Sleep(runtimeOf(g).cfg.WriteTimeout + time.Second)
 				replicated(kerr.None)
 			}
 			select {
@@ -220,8 +220,8 @@ func TestAStalledShardStepsADeletionOnceInEachCore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const topics = 200
 		g, steps := newGroups(t, Config{}), 0
-		newCore := g.newCore
-		g.newCore = func(s *shard[group.Input, group.Output]) Core[group.Input, group.Output] {
+		newCore := runtimeOf(g).newCore
+		runtimeOf(g).newCore = func(s *shard[group.Input, group.Output]) Core[group.Input, group.Output] {
 			return countingCore{newCore(s), &steps}
 		}
 		stalledLog(t, g)
@@ -245,7 +245,7 @@ func TestAStalledShardKeepsItsLatestDeletions(t *testing.T) {
 			synctest.Wait()
 		}
 		var kept []string
-		for _, d := range g.shards[0].topicDeletions {
+		for _, d := range runtimeOf(g).shards[0].topicDeletions {
 			kept = append(kept, d.request.(*group.TopicsDeleted).Topics...)
 		}
 		if !slices.Equal(kept, []string{"2", "3", "4"}) {

@@ -22,8 +22,9 @@ type Outbox interface {
 
 // Transactions is the transaction coordinator, which runs over __transaction_state.
 type Transactions struct {
-	*Runtime[txn.Input, txn.Output]
-	outbox Outbox
+	Runtime[txn.Input, txn.Output]
+	Metrics *Metrics
+	outbox  Outbox
 
 	TimedOut, ExpiredIDs obs.Counter
 }
@@ -34,21 +35,22 @@ func NewTransactions(cfg Config, txns txn.Config) *Transactions {
 	cfg.applyDefaults()
 	txns.Warn = cfg.Log.Warn
 	t := &Transactions{}
+	r := newRuntime(cfg, func(s *shard[txn.Input, txn.Output]) Core[txn.Input, txn.Output] {
+		return &txnCore{txn.New(txns), t.outbox, s}
+	})
+	r.classify = classifyTxnInput
+	t.Runtime, t.Metrics = r, &r.Metrics
 	txns.OnTimeout = func(id string, producerID int64, timeout time.Duration) {
-		t.rateLimitedLog.Warn("aborting a transaction that has timed out, and fencing its producer",
+		r.rateLimitedLog.Warn("aborting a transaction that has timed out, and fencing its producer",
 			"transactionalId", obs.Clip(id), "producerId", producerID,
 			"transaction.timeout.ms", timeout.Milliseconds())
 		t.TimedOut.Inc()
 	}
 	txns.OnExpiry = func(id string) {
 		t.ExpiredIDs.Inc()
-		t.rateLimitedLog.Info("deleting a transactional id that was unused for transactional.id.expiration.ms",
+		r.rateLimitedLog.Info("deleting a transactional id that was unused for transactional.id.expiration.ms",
 			"transactionalId", obs.Clip(id))
 	}
-	t.Runtime = newRuntime(cfg, func(s *shard[txn.Input, txn.Output]) Core[txn.Input, txn.Output] {
-		return &txnCore{txn.New(txns), t.outbox, s}
-	})
-	t.classify = classifyTxnInput
 	return t
 }
 

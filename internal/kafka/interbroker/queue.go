@@ -60,7 +60,16 @@ type Call func(kmsg.Request) (kmsg.Response, error)
 type Sender[T any] func(call Call, items []T) (deferred []T)
 
 // Queue delivers items of one kind to other brokers. It is safe for concurrent use.
-type Queue[T any] struct {
+//
+// It is an interface so that the importers of its users do not compile its generic methods again.
+type Queue[T any] interface {
+	// Add queues an item without blocking. If the queue is full or closed, the item fails before Add returns.
+	Add(to meta.NodeID, item T)
+	// Close fails all items and waits until they are completed.
+	Close()
+}
+
+type queue[T any] struct {
 	log   *slog.Logger // rate-limited
 	send  Sender[T]
 	pools []*peer.Pool[meta.NodeID] // each has one connection to each broker
@@ -81,18 +90,18 @@ type destination[T any] struct {
 }
 
 // NewQueue returns a Queue that keeps the order of items. name ends the client id of its connections.
-func NewQueue[T any](cfg Config, name string, send Sender[T]) *Queue[T] {
+func NewQueue[T any](cfg Config, name string, send Sender[T]) Queue[T] {
 	return newQueue(cfg, name, send, 1)
 }
 
 // NewUnorderedQueue returns a Queue whose items overtake a slow request on further connections. On a long
 // link, an item then waits for a fraction of a request's time, and not for all of it.
-func NewUnorderedQueue[T any](cfg Config, name string, send Sender[T]) *Queue[T] {
+func NewUnorderedQueue[T any](cfg Config, name string, send Sender[T]) Queue[T] {
 	return newQueue(cfg, name, send, maxConnections)
 }
 
-func newQueue[T any](cfg Config, name string, send Sender[T], connections int) *Queue[T] {
-	q := &Queue[T]{log: obs.RateLimited(cfg.Log), send: send, brokers: map[meta.NodeID]*destination[T]{}}
+func newQueue[T any](cfg Config, name string, send Sender[T], connections int) Queue[T] {
+	q := &queue[T]{log: obs.RateLimited(cfg.Log), send: send, brokers: map[meta.NodeID]*destination[T]{}}
 	clientID := fmt.Sprintf("broker-%d-%s", cfg.Self, name)
 	for range connections {
 		q.pools = append(q.pools, &peer.Pool[meta.NodeID]{
@@ -105,15 +114,13 @@ func newQueue[T any](cfg Config, name string, send Sender[T], connections int) *
 	return q
 }
 
-// Add queues an item without blocking. If the queue is full or closed, the item fails before Add returns.
-func (q *Queue[T]) Add(to meta.NodeID, item T) {
+func (q *queue[T]) Add(to meta.NodeID, item T) {
 	if err := q.enqueue(to, item); err != nil {
 		q.send(func(kmsg.Request) (kmsg.Response, error) { return nil, err }, []T{item})
 	}
 }
 
-// Close fails all items and waits until they are completed.
-func (q *Queue[T]) Close() {
+func (q *queue[T]) Close() {
 	q.mu.Lock()
 	q.brokers = nil
 	q.mu.Unlock()
@@ -123,7 +130,7 @@ func (q *Queue[T]) Close() {
 	q.wg.Wait()
 }
 
-func (q *Queue[T]) enqueue(to meta.NodeID, item T) error {
+func (q *queue[T]) enqueue(to meta.NodeID, item T) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.brokers == nil {
@@ -144,7 +151,7 @@ func (q *Queue[T]) enqueue(to meta.NodeID, item T) error {
 
 // dispatch sends the waiting items on the first idle connection: at once if no request is in flight, and
 // otherwise d.spacing after the latest. The caller holds q.mu.
-func (q *Queue[T]) dispatch(d *destination[T]) {
+func (q *queue[T]) dispatch(d *destination[T]) {
 	idle := slices.Index(d.busy, false)
 	if len(d.items) == 0 || idle < 0 {
 		return
@@ -172,7 +179,7 @@ func connect(ctx context.Context, client *peer.Client) error {
 	return err
 }
 
-func (q *Queue[T]) dispatchAfter(d *destination[T], wait time.Duration) {
+func (q *queue[T]) dispatchAfter(d *destination[T], wait time.Duration) {
 	if d.timerSet {
 		return
 	}
@@ -186,7 +193,7 @@ func (q *Queue[T]) dispatchAfter(d *destination[T], wait time.Duration) {
 }
 
 // deliver makes one request, and puts the items that it had no room for back at the head of the queue.
-func (q *Queue[T]) deliver(d *destination[T], pool *peer.Pool[meta.NodeID]) {
+func (q *queue[T]) deliver(d *destination[T], pool *peer.Pool[meta.NodeID]) {
 	q.mu.Lock()
 	batch := slices.Clone(d.items[:min(len(d.items), maxBatch)])
 	d.items = slices.Delete(d.items, 0, len(batch))
@@ -202,7 +209,7 @@ func (q *Queue[T]) deliver(d *destination[T], pool *peer.Pool[meta.NodeID]) {
 	d.items = slices.Insert(d.items, 0, deferred...)
 }
 
-func (q *Queue[T]) call(
+func (q *queue[T]) call(
 	pool *peer.Pool[meta.NodeID], id meta.NodeID, req kmsg.Request,
 ) (resp kmsg.Response, err error) {
 	err = pool.Do(context.Background(), id, func(ctx context.Context, client *peer.Client) error {

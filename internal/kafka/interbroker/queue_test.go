@@ -119,7 +119,7 @@ func TestQueueIsBoundedAndCloseCompletesEveryItem(t *testing.T) {
 // longestWait adds an item every millisecond to a queue whose requests take a round trip. It returns the
 // longest time that one of the later items waited to be sent, and the most requests that were in flight.
 func longestWait(
-	t *testing.T, newQueue func(Config, string, Sender[time.Time]) *Queue[time.Time], roundTrip time.Duration,
+	t *testing.T, newQueue func(Config, string, Sender[time.Time]) Queue[time.Time], roundTrip time.Duration,
 ) (longest time.Duration, mostInFlight int) {
 	cfg := servingBroker(t, maxConnections)
 	var mu sync.Mutex

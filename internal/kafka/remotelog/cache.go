@@ -19,6 +19,19 @@ const (
 	entryOverhead = 256
 )
 
+// valueCache is what a Tier uses of a cache. It is an interface so that the importers of this package do not
+// compile the generic cache again.
+type valueCache[K comparable, V any] interface {
+	setLimit(bytes int64)
+	get(key K, by *claim) (state cached[V], present bool)
+	start(by *claim, l *loader[K, V]) int
+	getOrLoad(r *replica, l *loader[K, V], mayLoad func() bool) (V, error)
+	finish(key K, by streamKey)
+	forget(key K)
+	release(of streamKey)
+	dropIdle()
+}
+
 // cache holds values that are loaded in the background. Its size exceeds the limit by at most one load, apart
 // from errors in the callers' estimates.
 //

@@ -73,9 +73,9 @@ type Tier struct {
 	readers                                  slots
 	settings                                 atomic.Pointer[settings]
 
-	layouts   *cache[[16]byte, *layout]
-	inherited *cache[spanKey, spanAborts]
-	blocks    *cache[blockKey, *block]
+	layouts   valueCache[[16]byte, *layout]
+	inherited valueCache[spanKey, spanAborts]
+	blocks    valueCache[blockKey, *block]
 	streams   *streams
 	totals    Counters
 

@@ -47,8 +47,8 @@ type Cache struct {
 	cfg         Config
 	stop        chan struct{}
 	deadLetters deadLetterQueues
-	produces    *interbroker.Queue[leaderRequest]
-	listOffsets *interbroker.Queue[leaderRequest]
+	produces    interbroker.Queue[leaderRequest]
+	listOffsets interbroker.Queue[leaderRequest]
 
 	mu       sync.Mutex
 	sessions map[Member]*Session

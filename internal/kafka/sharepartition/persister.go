@@ -32,7 +32,7 @@ type PersisterConfig struct {
 // Persister takes requests about share state to their coordinator, on this broker or another.
 type Persister struct {
 	cfg    PersisterConfig
-	remote *interbroker.Queue[stateRequest]
+	remote interbroker.Queue[stateRequest]
 	closed atomic.Bool
 
 	mu     sync.Mutex

@@ -38,8 +38,8 @@ type Config struct {
 // Client is safe for concurrent use, and only Close blocks for longer than maxLocalAppendWait.
 type Client struct {
 	cfg           Config
-	markers       *interbroker.Queue[markerItem]
-	verifications *interbroker.Queue[verifyItem]
+	markers       interbroker.Queue[markerItem]
+	verifications interbroker.Queue[verifyItem]
 
 	overdueMarkers atomic.Int32 // local appends that have outlasted maxLocalAppendWait
 }
