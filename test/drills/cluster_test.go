@@ -19,6 +19,7 @@ import (
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/kafka/authn"
+	"github.com/kalda/kalda/internal/tool/kclient"
 	"github.com/kalda/kalda/test/launch"
 	"github.com/kalda/kalda/test/suite"
 )
@@ -108,7 +109,7 @@ func (d *drill) createTopic(assignment string, configs ...string) {
 }
 
 func (d *drill) client(options ...kgo.Opt) *kgo.Client {
-	options = append(d.security.Options(waitLimit), options...)
+	options = append(kclient.ConnectOptions(d.security, waitLimit), options...)
 	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(d.address), kgo.DefaultProduceTopic(topic),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.DisableClientMetrics())...)
 	d.must(err)

@@ -20,6 +20,7 @@ import (
 
 	"github.com/kalda/kalda/internal/security/kerberos/kdctest"
 	"github.com/kalda/kalda/internal/security/oauth/oauthtest"
+	"github.com/kalda/kalda/internal/tool/kclient"
 	"github.com/kalda/kalda/test/cluster"
 	"github.com/kalda/kalda/test/launch"
 	"github.com/kalda/kalda/test/suite"
@@ -189,7 +190,7 @@ func newLoginFixture(t *testing.T) *loginFixture {
 func (f *loginFixture) createTopicAndToken(t *testing.T) {
 	security, err := secureClient(f.expand(javaDefaults + logins()["plain"].java))
 	suite.Must(t, err)
-	admin, err := kadm.NewOptClient(append(security.Options(time.Minute), kgo.SeedBrokers(f.Address()))...)
+	admin, err := kadm.NewOptClient(append(kclient.ConnectOptions(security, time.Minute), kgo.SeedBrokers(f.Address()))...)
 	suite.Must(t, err)
 	defer admin.Close()
 	_, topicErr := admin.CreateTopic(t.Context(), 1, 1, nil, "logins")

@@ -22,6 +22,7 @@ import (
 	"github.com/kalda/kalda/internal/format/textfile"
 	"github.com/kalda/kalda/internal/kafka/authn"
 	"github.com/kalda/kalda/internal/security/certs"
+	"github.com/kalda/kalda/internal/tool/kclient"
 	"github.com/kalda/kalda/test/cluster"
 	"github.com/kalda/kalda/test/launch"
 	"github.com/kalda/kalda/test/suite"
@@ -121,7 +122,7 @@ func (s *secureCluster) configure() (err error) {
 		"java": s.stores.expand(secureJavaClient, "$USER", "app"), "rdkafka": s.stores.expand(secureRdkafkaClient),
 	}
 	return launch.Each(s.Nodes, func(n *launch.Kafka) error {
-		n.ClientOptions = s.admin.Options(time.Minute)
+		n.ClientOptions = kclient.ConnectOptions(s.admin, time.Minute)
 		text := s.stores.expand(secureNode, "$BROKER", n.Address(), "$CONTROLLER", n.ControllerAddress())
 		return errors.Join(cluster.ConfigureKRaft(n, s.StaticQuorum()+text), n.Format(flags...))
 	})
@@ -151,7 +152,7 @@ func (s *secureCluster) grant() error {
 func (s *secureCluster) checkDenied() error {
 	return launch.Each(s.Nodes, func(n *launch.Kafka) error {
 		asApp := *n
-		asApp.ClientOptions = s.app.Options(time.Minute)
+		asApp.ClientOptions = kclient.ConnectOptions(s.app, time.Minute)
 		req := &kmsg.CreateTopicsRequest{TimeoutMillis: 5000, Topics: []kmsg.CreateTopicsRequestTopic{
 			{Topic: "forbidden", NumPartitions: 1, ReplicationFactor: cluster.Size},
 		}}

@@ -11,9 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
-	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
 	ksasl "github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
@@ -197,19 +195,6 @@ func (c *Client) Mechanism() ksasl.Mechanism {
 // Rejected implements peer.SecureNetwork.
 func (c *Client) Rejected(addr string, err error) {
 	c.log.Warn("cannot connect securely to another node", "address", addr, "error", err)
-}
-
-// Options makes a franz-go client connect in this way, within timeout for each connection.
-func (c *Client) Options(timeout time.Duration) []kgo.Opt {
-	options := []kgo.Opt{kgo.Dialer(func(ctx context.Context, _, addr string) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, timeout)
-		defer cancel()
-		return c.Dial(ctx, addr)
-	})}
-	if m := c.Mechanism(); m != nil {
-		options = append(options, kgo.SASL(m))
-	}
-	return options
 }
 
 // Verify connects to a server once. It returns a peer.ErrTLS or peer.ErrSASL that says how the two sides

@@ -20,6 +20,7 @@ import (
 	"github.com/kalda/kalda/internal/format/textfile"
 	"github.com/kalda/kalda/internal/kafka/authn"
 	"github.com/kalda/kalda/internal/security/certs/certtest"
+	"github.com/kalda/kalda/internal/tool/kclient"
 	"github.com/kalda/kalda/internal/transport/porttest"
 )
 
@@ -140,7 +141,7 @@ func (c *compose) expectNoAnswer(addr, settings string) {
 	must(c.T, err)
 	security, err := authn.NewClient(values, nil)
 	must(c.T, err)
-	client, err := kgo.NewClient(append(security.Options(time.Minute), kgo.SeedBrokers(addr))...)
+	client, err := kgo.NewClient(append(kclient.ConnectOptions(security, time.Minute), kgo.SeedBrokers(addr))...)
 	must(c.T, err)
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(c.Context(), time.Minute)

@@ -37,6 +37,19 @@ func LoadSecurity(env *cli.Env, p Props) (*authn.Client, error) {
 	return client, nil
 }
 
+// ConnectOptions makes a franz-go client connect as security says, within timeout for each connection.
+func ConnectOptions(security *authn.Client, timeout time.Duration) []kgo.Opt {
+	options := []kgo.Opt{kgo.Dialer(func(ctx context.Context, _, addr string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		return security.Dial(ctx, addr)
+	})}
+	if m := security.Mechanism(); m != nil {
+		options = append(options, kgo.SASL(m))
+	}
+	return options
+}
+
 // securityOptions returns the client options for dialing, TLS and SASL. On a secured connection it first
 // tests the login, because franz-go would retry a wrong password for as long as a consumer runs.
 func securityOptions(env *cli.Env, s *settings, seed string) ([]kgo.Opt, error) {
@@ -65,7 +78,7 @@ func securityOptions(env *cli.Env, s *settings, seed string) ([]kgo.Opt, error) 
 	if s.groupMember {
 		dial = withRetriableErrors(dial)
 	}
-	return append(security.Options(d.timeout), kgo.Dialer(dial), kgo.WithHooks(d)), nil
+	return append(ConnectOptions(security, d.timeout), kgo.Dialer(dial), kgo.WithHooks(d)), nil
 }
 
 // diagnosingDialer finds out why a server closed a connection. A server that requires TLS or SASL does not
