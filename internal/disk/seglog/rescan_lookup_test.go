@@ -125,7 +125,12 @@ func TestLateBatchIsFoundDuringRescan(t *testing.T) {
 		}
 	}()
 	defer func() { <-done }()
-	for range 20_000 {
+	for rescanning := true; rescanning; { // The last lookup begins after the last rescan.
+		select {
+		case <-done:
+			rescanning = false
+		default:
+		}
 		if got, _, err := l.OffsetForTime(lateTime, new(batch.Decompressor)); err == nil && got.Offset != lateOffset {
 			t.Fatalf("the lookup gives offset %d, want %d", got.Offset, lateOffset)
 		}

@@ -35,8 +35,8 @@ func newBudgetModel(t *testing.T, seed uint64) *budgetModel {
 }
 
 func (m *budgetModel) require(ok bool, what string) {
-	m.t.Helper()
 	if !ok {
+		m.t.Helper()
 		m.t.Fatalf("seed %d, step %d: %s", m.seed, m.steps, what)
 	}
 }

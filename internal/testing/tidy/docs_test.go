@@ -165,8 +165,9 @@ func anchors(text string) (out []string) {
 
 // reminder matches what is left to do; one that names its issue is in a plan.
 var (
-	reminder  = regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME|XX` + `X)\b`)
-	withIssue = regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME|XX` + `X)\(#\d+\)`)
+	reminderWords = []string{"TO" + "DO", "FIX" + "ME", "XX" + "X"}
+	reminder      = regexp.MustCompile(`\b(` + strings.Join(reminderWords, "|") + `)\b`)
+	withIssue     = regexp.MustCompile(`\b(` + strings.Join(reminderWords, "|") + `)\(#\d+\)`)
 )
 
 func checkReminders(r *repo) (out []complaint) {
@@ -174,6 +175,10 @@ func checkReminders(r *repo) (out []complaint) {
 	for _, s := range r.files {
 		if !slices.Contains(kinds, path.Ext(s.path)) || strings.Contains(s.path, "testdata/") {
 			continue
+		}
+		hasWord := func(word string) bool { return strings.Contains(s.text, word) }
+		if !slices.ContainsFunc(reminderWords, hasWord) {
+			continue // This is much faster than the patterns.
 		}
 		n := 0
 		for line := range strings.Lines(s.text) {
