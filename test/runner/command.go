@@ -35,7 +35,7 @@ func runSuite(env *launch.Env, s spec) result {
 	fmt.Printf("--- %s: %s\n", s.name, s.about)
 	began := time.Now()
 	output, writer := io.Pipe()
-	cmd := launch.Command(env.Ctx, env.Root, []string{"CGO_ENABLED=0"}, writer, args...)
+	cmd := launch.Command(env.Ctx, env.Root, s.environment(), writer, args...)
 	// On SIGINT, unlike SIGTERM, go test waits until the test has stopped its servers.
 	cmd.Cancel, cmd.WaitDelay = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGINT) }, time.Minute
 	var err error

@@ -15,36 +15,35 @@ const (
 	levelSeed = 1
 )
 
-// Among the suites that run side by side, the longest come first, so that the jobs end at about the same time.
-var levels = []level{
-	// .ci/run calls the command of the suite quick, and then runs this level.
-	{"ci", `
-		lint
-		zkmode-28 zkmode-dist lifecycle chaos-kraft chaos-zkmode chaos-blackouts mixed-44 mirror-44 failover
-		kubernetes rollback-cluster rollback-ensemble migrate-kalda clock-jumps mixed-secure zk-mixed
-		linearizability-ensemble linearizability-standalone drills behaviour manual previous-manual backup
-		backup-file balancing tiered-file start-scripts exactly-once recipes raftkv
-		java-clients confluent kafka-python kafkajs kcat sarama franz-go
-		zk-java curator zk-c kazoo zk-node go-zookeeper
-		cover explore-kafka explore-zookeeper
-		long race-data-path`,
-	},
-	{levelAll, `
-		quick ci
-		curator-tests containers arm64 reproducible deb rpm chart
-		mixed-39 mixed-40 mixed-41 mixed-42 mixed-43 mixed-snapshots mirror-28 kafka-39-on-zk
-		zkmode-39 zkmode-tools zkmode-on-zk migrate-28 migrate-online rollback-folders rollback-features
-		chaos-canary lifecycle-oracles memory-cgroup backup-s3 tiered-s3 tiered-mixed console
-		streams streams-backups streams-groups flink spring serializers
-		java-smoke java-tools java-groups java-share
-		disk-from-kalda disk-from-apache zk-disk-from-kalda zk-disk-from-apache compaction
-		differential kafka-responses zk-differential zk-words schema-formats avro avro-confluent
-		acl logins strimzi strimzi-verdicts key-stores security-parsers security-zk
-		released-formats sim sim-zab disk-faults embed-leaks
-		memory-limit stress race-clusters race-packages canaries-kafka canaries-zookeeper
-		bench-tiered bench-console bench-registry bench-raft`,
-	},
-}
+var levels = []level{{"ci", ciMembers}, {levelAll, allMembers}}
+
+// .ci/run calls the command of the suite quick, and then runs these. Among the suites that run side by side, the
+// longest come first, so that the jobs end at about the same time.
+const ciMembers = `
+	lint
+	zkmode-28 zkmode-dist lifecycle chaos-kraft chaos-zkmode chaos-blackouts mixed-44 mirror-44 failover
+	kubernetes rollback-cluster rollback-ensemble migrate-kalda clock-jumps mixed-secure zk-mixed
+	linearizability-ensemble linearizability-standalone drills behaviour manual previous-manual backup
+	backup-file balancing tiered-file start-scripts exactly-once recipes raftkv
+	java-clients confluent kafka-python kafkajs kcat sarama franz-go
+	zk-java curator zk-c kazoo zk-node go-zookeeper
+	cover explore-kafka explore-zookeeper
+	long race-data-path`
+
+const allMembers = `
+	quick ci
+	curator-tests containers arm64 reproducible deb rpm chart
+	mixed-39 mixed-40 mixed-41 mixed-42 mixed-43 mixed-snapshots mirror-28 kafka-39-on-zk
+	zkmode-39 zkmode-tools zkmode-on-zk migrate-28 migrate-online rollback-folders rollback-features
+	chaos-canary lifecycle-oracles memory-cgroup backup-s3 tiered-s3 tiered-mixed console
+	streams streams-backups streams-groups flink spring serializers
+	java-smoke java-tools java-groups java-share
+	disk-from-kalda disk-from-apache zk-disk-from-kalda zk-disk-from-apache compaction
+	differential kafka-responses zk-differential zk-words schema-formats avro avro-confluent
+	acl logins strimzi strimzi-verdicts key-stores security-parsers security-zk
+	released-formats sim sim-zab disk-faults embed-leaks
+	memory-limit stress race-clusters race-packages canaries-kafka canaries-zookeeper
+	bench-tiered bench-console bench-registry bench-raft`
 
 func isLevel(name string) bool {
 	return slices.ContainsFunc(levels, func(l level) bool { return l.name == name })

@@ -43,11 +43,12 @@ func (p plan) run(env *launch.Env) []result {
 	slots := make(chan struct{}, p.jobs)
 	var running sync.WaitGroup
 	for i, s := range p.chosen {
-		if earlier := p.progress.resultOf(s.name); earlier.Outcome == passed {
+		earlier, isSkipped := p.progress.resultOf(s.name), hasSuite(p.skipped, s.name)
+		if earlier.Outcome == passed || (earlier.Outcome == failed && isSkipped) {
 			results[i] = earlier
 			continue
 		}
-		if hasSuite(p.skipped, s.name) {
+		if isSkipped {
 			results[i] = result{Name: s.name, Outcome: skipped, Reason: "-skip names it"}
 			continue
 		}
@@ -73,14 +74,22 @@ func (p plan) runAndSave(env *launch.Env, s spec) result {
 	if env.Ctx.Err() != nil {
 		return result{Name: s.name, Outcome: unfinished, Reason: "interrupted"}
 	}
+	if p.progress == nil {
+		return runSuite(env, s)
+	}
+	if err := p.progress.checkSource(); err != nil {
+		return result{Name: s.name, Outcome: unfinished, Reason: err.Error()}
+	}
 	r := runSuite(env, s)
-	if p.progress == nil || r.Outcome == unfinished {
+	if r.Outcome == unfinished {
 		return r
 	}
 	r, err := p.progress.save(r)
 	if err != nil {
-		fmt.Printf("--- %s: its result does not count: %v\n", s.name, err)
-		r.Outcome, r.Reason = unfinished, err.Error()
+		fmt.Printf("--- %s: its result is not saved: %v\n", s.name, err)
+		if r.Outcome == passed {
+			r.Outcome, r.Reason = unfinished, err.Error()
+		}
 	}
 	return r
 }

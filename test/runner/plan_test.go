@@ -130,11 +130,26 @@ func TestResultsBelongToOneSourceAndItsFlags(t *testing.T) {
 	}
 }
 
-func TestChangeDuringARunVoidsTheResult(t *testing.T) {
+func TestChangeOfTheSourceEndsTheRun(t *testing.T) {
 	c := newClone(t)
-	_, table, err := c.run(plan{chosen: []spec{c.suite("a", "echo 2 >file")}})
-	if err == nil || !strings.Contains(table, "the source has changed") {
-		t.Errorf("run() = %v, and printed %s\nwant an error, and the change as its reason", err, table)
+	started, table, err := c.run(plan{chosen: []spec{c.suite("a", "echo 2 >file"), c.suite("b", "true")}})
+	if started != "a" || err == nil || strings.Count(table, "not run: the source has changed") != 2 {
+		t.Errorf("run() started %q, returned %v and printed %s\nwant only a, and the change in both rows", started, err, table)
+	}
+	_, _, err = c.run(plan{chosen: []spec{c.suite("a", "echo 3 >file && false")}})
+	if err == nil || err.Error() != "failed: a" {
+		t.Errorf("run() = %v; want that a failed, although it also changed the source", err)
+	}
+}
+
+func TestSkipDoesNotHideAFailure(t *testing.T) {
+	c := newClone(t)
+	p := plan{chosen: []spec{c.suite("a", "echo FAIL the cause && false")}}
+	_, _, _ = c.run(p)
+	p.skipped = p.chosen
+	started, table, err := c.run(p)
+	if started != "" || err == nil || !strings.Contains(table, "the cause") {
+		t.Errorf("run() started %q, returned %v and printed %s\nwant no start, and the earlier failure", started, err, table)
 	}
 }
 

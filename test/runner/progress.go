@@ -67,17 +67,22 @@ func (p *progress) resultOf(suite string) result {
 	return p.results[suite]
 }
 
-// save stores a result, and returns it with the suite's earlier failures. Each suite compiles its tests when it
-// starts, so save refuses the result if the source has changed.
+// checkSource returns an error if the source has changed since the call began. Each suite compiles its tests
+// when it starts, so the results would then belong to no one commit.
+func (p *progress) checkSource() error {
+	source, err := describeSource(p.env)
+	if err == nil && source != p.source {
+		return errors.New("the source has changed during the run")
+	}
+	return err
+}
+
+// save stores a result unless the source has changed, and returns it with the suite's earlier failures.
 func (p *progress) save(r result) (result, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	source, err := describeSource(p.env)
-	if err != nil {
+	if err := p.checkSource(); err != nil {
 		return r, err
-	}
-	if source != p.source {
-		return r, errors.New("the source has changed during the run")
 	}
 	if earlier := p.results[r.Name]; earlier.Outcome == failed {
 		r.EarlierFailures = earlier.EarlierFailures + 1

@@ -20,7 +20,7 @@ type spec struct {
 	pkg, pattern string // the folder of the tests, and the pattern for their names after "Test"
 	shortPattern string // replaces pattern in a short run
 	command      func() string
-	defaultSeed  int64 // the seed of the tests in pkg if -seed is not given; with 0, they choose their own
+	defaultSeed  int64 // the seed of the tests if -seed is not given; with 0, they choose their own
 }
 
 const (
@@ -188,7 +188,7 @@ var suites = []spec{
 	tests("memory-cgroup", "test/memory", "Container_.*", "root", "Kafka and ZooKeeper survive their heaviest work in a control group of 128 MiB").
 		ifShort("Container_Workload"),
 
-	fixed("quick", "go test ./...", "each package's own tests, and a few on whole clusters").alone(),
+	fixed("quick", "go test ./...", "the quick tests, of which a few run whole clusters").alone(),
 	fixed("lint", "nice make lint REQUIRE_LINTERS=1 && echo ok lint", "the linters of all languages").
 		needing(workload + " make git shellcheck python3 node npm"),
 	fixed("long", "tools/long.sh", "the packages that have tests behind the build tag long, but not those of cover").alone(),
@@ -216,11 +216,11 @@ var suites = []spec{
 		return fmt.Sprint("cd examples/raftkv && ", goTest, "-timeout 30m -v -rounds ", rounds(100, 10), " -seed ", seedOr1())
 	}),
 	shell("stress", "all unit tests in random order, with more threads than cores", func() string {
-		return fmt.Sprintf("for round in $(seq %d); do GOMAXPROCS=$((round * 8)) go test -p 6 -count=1 -shuffle=on -timeout 0 -tags long ./... || exit; done",
-			rounds(5, 1))
+		return fmt.Sprintf("for round in $(seq %d); do GOMAXPROCS=$((round * 8)) go test -p 6 -count=1 -shuffle=$((%d + round)) -timeout 0 -tags long ./... || exit; done",
+			rounds(5, 1), seedOr1())
 	}).alone(),
-	shell("canaries-kafka", "the fault explorer finds each planted bug", canaries("internal/testing/explorer")),
-	shell("canaries-zookeeper", "so does the explorer for ZooKeeper", canaries("internal/testing/explorer/zookeeper")),
+	shell("canaries-kafka", "the fault explorer finds each planted bug", canaries("internal/testing/explorer")).alone(),
+	shell("canaries-zookeeper", "so does the explorer for ZooKeeper", canaries("internal/testing/explorer/zookeeper")).alone(),
 
 	tests("bench-tiered", "test/tiered", "Speed", java, "measures remote reads and produce").with("weed or micromamba").alone(),
 	shell("bench-console", "measures the console's pages, a scrape, the doctor and a search", func() string {
@@ -257,6 +257,17 @@ func (s spec) commandLine() []string {
 		args = append(args, fmt.Sprint("-seed=", s.defaultSeed))
 	}
 	return append(args, suiteFlags()...)
+}
+
+// environment returns the variables that the suite's command gets in addition.
+func (s spec) environment() []string {
+	variables := []string{"CGO_ENABLED=0"}
+	if s.defaultSeed != 0 {
+		// The property tests. The seed repeats a failure, so they need not write a file into the clone.
+		seed := cmp.Or(*suite.SeedFlag, s.defaultSeed)
+		variables = append(variables, fmt.Sprint("RAPID_SEED=", seed), "RAPID_NOFAILFILE=true")
+	}
+	return variables
 }
 
 // suiteFlags returns the flags that the runner was given for the suites.
