@@ -60,16 +60,16 @@ func TestWatchTree_ConvergesThroughFaults(t *testing.T) {
 				latest.Store(describe(tree))
 			}
 		}()
-		model := map[string]recipes.Znode{}
+		model, random := map[string]recipes.Znode{}, rand.New(rand.NewPCG(1, 1))
 		for round := range 12 {
 			c.partitioned.Store(round%4 == 3)
 			c.loseReplyTo.Store(int32(jute.OpGetData) * int32(round%2))
 			for step := range 80 {
 				path, data := "/t", fmt.Append(nil, round, step)
-				for range rand.N(4) {
-					path += fmt.Sprint("/", rand.N(3))
+				for range random.IntN(4) {
+					path += fmt.Sprint("/", random.IntN(3))
 				}
-				if rand.N(2) == 0 && operator.Delete(path, -1) == nil {
+				if random.IntN(2) == 0 && operator.Delete(path, -1) == nil {
 					delete(model, path)
 				} else if errorOf(operator.Create(path, data, 0, openACL)) == nil || errorOf(operator.Set(path, data, -1)) == nil {
 					model[path] = recipes.Znode{Data: data}

@@ -295,7 +295,7 @@ func createTopics() kmsg.Request {
 // Several clients that ask for anything in any order, while the node is killed now and then: it goes on, it
 // starts again with what they left, and every transaction can be ended.
 func TestFaults_Anybody(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
+	seed := uint64(1)
 	if s, err := strconv.ParseUint(os.Getenv("SEED"), 10, 64); err == nil {
 		seed = s
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/platform"
 )
 
-// The tests in this file provoke each refusal that gives advice, follow the advice, and expect a start.
+// The tests TestAdvice_* provoke each refusal that gives advice, follow the advice, and expect a start.
 // TestOperatorAccidents follows the advice to put files back or to restore a link's target, and
 // TestEnsemble_RestoreFromBackup that to rename a backup.
 

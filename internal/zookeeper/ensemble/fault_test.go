@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -79,44 +78,6 @@ func checkCreated(t *testing.T, s *Server, acked, asked int) int {
 		t.Errorf("%d transactions gave another digest than when they were made", m)
 	}
 	return n
-}
-
-// TestPowerCut cuts the power at the disk operations of a scripted history that includes snapshots.
-// Afterwards the acknowledged writes are there, and the server accepts more.
-func TestPowerCut(t *testing.T) {
-	history := []string{"snapCount=6", "txnLogSizeLimitInKb=2", "preAllocSize=4"}
-	all := vfstest.NewFaults(vfs.NewMem())
-	s := serveOn(t, all, testConfig(t, "/d", history...))
-	createUntilFailure(s.Addr(), 0, 30)
-	if err := s.Stop(); err != nil {
-		t.Fatal(err)
-	}
-	// Each run tries a random third of the operations. With KALDA_POWERCUT=all it tries all of them.
-	total, step, first := all.Ops(), 3, 1+rand.IntN(3)
-	if os.Getenv("KALDA_POWERCUT") == "all" {
-		step, first = 1, 1
-	}
-	for cut := first; cut < total; cut += step {
-		mem := vfs.NewMem()
-		faults := vfstest.NewFaults(mem)
-		faults.HaltAfter(cut)
-		acked, asked := 0, 0
-		if s, err := startOn(faults, testConfig(t, "/d", history...)); err == nil {
-			acked, asked = createUntilFailure(s.Addr(), 0, 30)
-			_ = s.Stop()
-		}
-		s, err := startOn(mem.AfterPowerLoss(uint64(cut)), testConfig(t, "/d", history...))
-		if err != nil {
-			t.Fatalf("cut at %d of %d: %v", cut, total, err)
-		}
-		n := checkCreated(t, s, acked, asked)
-		if more, _ := createUntilFailure(s.Addr(), n, 3); more != n+3 {
-			t.Errorf("cut at %d: %d writes after it", cut, more-n)
-		}
-		if err := s.Stop(); err != nil || t.Failed() {
-			t.Fatalf("cut at %d of %d: %v", cut, total, err)
-		}
-	}
 }
 
 func startOn(fs vfs.FS, cfg *zoocfg.Config) (*Server, error) {

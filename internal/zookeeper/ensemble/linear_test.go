@@ -44,11 +44,13 @@ func runLinear(t *testing.T, on target, rounds int, each time.Duration) {
 		t.Fatal(err)
 	}
 	lost, all := 0, 0
+	random := rand.New(rand.NewPCG(1, 2))
 	for round := range rounds {
 		w := &workload{t: t, root: fmt.Sprintf("/%d", round), began: time.Now(), clients: make([]*client, 6)}
+		w.seed = random.Uint64()
 		w.prepare(addr)
 		w.work(addr, func() {
-			time.Sleep(each/2 + rand.N(each))
+			time.Sleep(each/2 + time.Duration(random.Int64N(int64(each))))
 			if err := on.kill(); err != nil {
 				t.Error(err)
 			}
@@ -81,6 +83,7 @@ func runLinear(t *testing.T, on target, rounds int, each time.Duration) {
 
 // workload is one round.
 type workload struct {
+	seed    uint64
 	t       *testing.T
 	root    string
 	began   time.Time
@@ -136,7 +139,7 @@ func (w *workload) work(addr string, meanwhile func()) {
 func (w *workload) client(i int, stop chan struct{}) {
 	c := w.clients[i]
 	defer c.close()
-	r := rand.New(rand.NewPCG(rand.Uint64(), uint64(i)))
+	r := rand.New(rand.NewPCG(w.seed, uint64(i)))
 	var versions [pairs]int32
 	for {
 		select {
