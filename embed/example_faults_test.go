@@ -38,3 +38,48 @@ func ExampleCluster_DropReply() {
 	fmt.Println("copies:", record.Offset+1)
 	// Output: copies: 2
 }
+
+func ExampleCluster_CutOff() {
+	ctx := context.Background()
+	kafka, err := embed.StartKafka(ctx, embed.Nodes(3), embed.Faults())
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer kafka.Close()
+
+	first, _ := kafka.Leader(ctx)
+	if err := kafka.CutOff(first); err != nil {
+		log.Fatal(err)
+	}
+	second, err := kafka.Leader(ctx)
+	fmt.Println("another node took over:", err == nil && second != first)
+	fmt.Println("heal:", kafka.Heal(first))
+	// Output:
+	// another node took over: true
+	// heal: <nil>
+}
+
+func ExampleCluster_Delay() {
+	ctx := context.Background()
+	kafka, err := embed.StartKafka(ctx, embed.Faults())
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer kafka.Close()
+	client, err := kgo.NewClient(kgo.SeedBrokers(kafka.Addrs()...))
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close()
+
+	if err := kafka.Delay(200 * time.Millisecond); err != nil {
+		log.Fatal(err)
+	}
+	short, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
+	defer cancel()
+	fmt.Println("answered within 50 ms:", client.Ping(short) == nil)
+	fmt.Println("answered at all:", client.Ping(ctx) == nil)
+	// Output:
+	// answered within 50 ms: false
+	// answered at all: true
+}

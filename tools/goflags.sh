@@ -9,7 +9,7 @@
 # suites must use their usual amount of memory. go already runs a compiler on each core, so one thread is enough for each.
 set -eu
 ours="-trimpath -gcflags=all=-dwarf=false -vet=off '-toolexec=env GOGC=400 GOMAXPROCS=1'"
-current=$("${GO:-go}" env GOFLAGS)
+current=$("${GO:-go}" env GOFLAGS 2>/dev/null) || current=${GOFLAGS-}
 case $current in
 *"$ours"*) echo "$current" ;;
 *) echo "$ours $current" ;; # The last of two flags counts, and that should be the user's.

@@ -111,7 +111,7 @@ jobs:
       - run: sudo ifconfig lo0 alias 127.0.0.2 up
       - run: make build
       # The tests of tool/container run the scripts of the Linux image.
-      - run: go list ./... | grep -v /internal/tool/container | xargs go test -timeout 30m
+      - run: go list ./... | grep -v /internal/tool/container | xargs go test -tags long -timeout 30m
         shell: bash
         env:
           TMPDIR: ${{ runner.temp }} # The default path is long, and leads through a symbolic link.

@@ -34,13 +34,17 @@ func build(e *suite.Env) string {
 	return binary
 }
 
-// TestFormatsAndDisks runs the unit tests of the byte formats and the files. A short run leaves out the
-// long ones.
+// sweeps matches the tests that are too slow for a short run under the emulator.
+const sweeps = "AnyOperationFailsOnce|CrashAfterEveryOperation|UnsyncedDamageEndsTheLog|FlippedBitCostsOneBatch|OneByteFlipped|PowerCutAtEveryOperation|RetentionWithOneFlippedBit|MoveSurvivesACrashAtEveryStep|CrashesKeepWhatGroupCommitsConfirmed_ManySeeds"
+
+// TestFormatsAndDisks runs the unit tests of the byte formats and the files. A short run leaves out
+// those that repeat a case for every byte, file operation or seed.
 func TestFormatsAndDisks(t *testing.T) {
 	e := suite.New(t)
 	args := []string{"go", "test", "-trimpath", "-vet=off", "-count=1", "-timeout=1h", "-exec=" + emulator}
-	if !testing.Short() {
-		args = append(args, "-run=.")
+	args = append(args, "-tags=long")
+	if testing.Short() {
+		args = append(args, "-skip=^Test("+sweeps+")")
 	}
 	args = append(args, "./internal/format/...", "./internal/disk/...")
 	suite.Must(t, launch.Command(e.Ctx, e.Root, crossCompile, e.Out, args...).Run())
