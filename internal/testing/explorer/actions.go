@@ -67,9 +67,9 @@ var actions = map[string]action{
 	"transact": {"client id topics offset end repeat timeout", onClient((*client).transact)},
 	"read":     {"client node topic isolation bytes", onClient((*client).read)},
 	"lookup":   {"client node topic", onClient((*client).lookUp)},
-	"commit":   {"client topic protocol version timeout", onClient((*client).commitOffset)},
-	"offsets":  {"client group topic node version", onClient((*client).checkOffset)},
-	"share":    {"client topic count ack timeout", onClient((*client).consumeShare)},
+	"commit":   {"client topic also metadata protocol version timeout", onClient((*client).commitOffset)},
+	"offsets":  {"client group topic also node version", onClient((*client).checkOffset)},
+	"share":    {"client topic count ack of timeout", onClient((*client).consumeShare)},
 
 	"mirror":    {"host interval once accept", onMirror((*mirrorRun).startCopier)},
 	"interrupt": {"host signal", onMirror((*mirrorRun).interrupt)},

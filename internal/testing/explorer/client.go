@@ -274,7 +274,9 @@ func fillTopicIDs(req kmsg.Request, img *meta.Image) {
 	case *kmsg.FetchRequest:
 		req.Topics[0].TopicID = id(req.Topics[0].Topic)
 	case *kmsg.OffsetCommitRequest:
-		req.Topics[0].TopicID = id(req.Topics[0].Topic)
+		for i := range req.Topics {
+			req.Topics[i].TopicID = id(req.Topics[i].Topic)
+		}
 	case *kmsg.OffsetFetchRequest:
 		req.Groups[0].Topics[0].TopicID = id(req.Groups[0].Topics[0].Topic)
 	}

@@ -54,6 +54,8 @@ const (
 	copiesCompared = "log compared before and after a file operation"
 )
 
+const wideCommitRefused = "commit for several topics refused"
+
 // What mirrored schedules count.
 const (
 	twoCopiers      = "mirror: two copiers"
@@ -71,7 +73,7 @@ func expectedPaths() []string {
 		copiedTwice, backupRestored, segmentSpoiled, settingChanged, copiesCompared,
 	}
 	mirrors := []string{twoCopiers, copyCaughtUp, copyComplete, positionCopied, sealInterrupted, writeRefused}
-	return slices.Concat(storage, mirrors, progressPaths(), excusePaths(),
+	return slices.Concat(storage, mirrors, progressPaths(), excusePaths(), []string{wideCommitRefused},
 		slices.Collect(maps.Keys(recoveryPaths)))
 }
 

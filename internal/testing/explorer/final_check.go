@@ -214,15 +214,15 @@ func (r *run) checkGroups() {
 	for _, s := range r.Steps {
 		switch {
 		case s[0] == "commit":
-			read := step("offsets group=%s topic=%s version=%d", s.Text("client"), s.Text("topic"),
-				s.Number("version"))
+			read := step("offsets group=%s topic=%s also=%s version=%d", s.Text("client"), s.Text("topic"),
+				s.Text("also"), s.Number("version"))
 			reads[read.String()] = read
 		case s[0] == "transact" && s.Text("offset") != "":
 			group := transactionGroup(cmp.Or(s.Text("id"), s.Text("client")))
 			read := step("offsets group=%s topic=%s", group, s.Text("offset"))
 			reads[read.String()] = read
 		case s[0] == "share":
-			reads["share"] = step("share topic=%s", s.Text("topic"))
+			reads["share"] = step("share topic=%s count=%d of=all", s.Text("topic"), allShareRecords)
 		}
 	}
 	for _, s := range reads {
@@ -230,6 +230,7 @@ func (r *run) checkGroups() {
 		switch {
 		case len(r.partition(topic).Replicas) == 0:
 		case s[0] == "share":
+			r.endShareSessions()
 			r.awaitUnlessLost("checker", []string{topic, offsetsTopic, sharesTopic}, func(c *client) error {
 				defer c.disconnect() // An open session would keep the broker from loading the state again.
 				return errors.Join(c.consumeShare(s), c.consumeShare(s))

@@ -2,6 +2,9 @@ package explorer
 
 import (
 	"cmp"
+	"strconv"
+	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -19,32 +22,73 @@ type member struct {
 	inShares   bool // it has joined the share group
 }
 
-// commitOffset commits a new offset, as a member of a classic or a consumer group, or without membership.
+// committedTopics returns the topics of a commit or offsets step. Only the first may be one that is recreated.
+func committedTopics(s Step) []string {
+	topics := []string{s.Text("topic")}
+	for _, short := range s.List("also") {
+		topics = append(topics, topicName(short))
+	}
+	return topics
+}
+
+// commitOffset commits a new offset for each topic of a step, as a member of a classic or a consumer group,
+// or without membership. If the coordinator refuses several topics, it looks at what has become of them.
 func (c *client) commitOffset(s Step) error {
-	topic, protocol := s.Text("topic"), s.Text("protocol")
-	if err := c.join(protocol, topic); err != nil {
+	topics, protocol := committedTopics(s), s.Text("protocol")
+	if err := c.join(protocol, topics[0]); err != nil {
 		return err
 	}
-	commit, unanswered := c.history.newCommit(c.name, nil), c.unanswered
-	req := &kmsg.OffsetCommitRequest{Group: c.name, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
-		{Topic: topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{
-			{Offset: commit.offset, LeaderEpoch: -1},
-		}},
-	}}
+	req, commits := c.newCommitRequest(topics, s.List("metadata"))
 	if protocol != "" {
 		req.MemberID, req.Generation = c.member.id, c.member.generation
 	}
 	c.maxVersions[kmsg.OffsetCommit] = int16(cmp.Or(s.Number("version"), 9))
-	r, err := ask(c, offsetsTopic, req, func(r *kmsg.OffsetCommitResponse) int16 {
-		return r.Topics[0].Partitions[0].ErrorCode
+	unanswered := c.unanswered
+	r, err := ask(c, offsetsTopic, req, func(r *kmsg.OffsetCommitResponse) (code int16) {
+		for _, t := range r.Topics {
+			code = cmp.Or(code, t.Partitions[0].ErrorCode)
+		}
+		return code
 	})
-	if id, known := r.topicID(topic); err == nil && known {
-		c.history.count("committed offset")
-		c.history.commitAcknowledged(commit, id, c.partition(offsetsTopic).LeaderEpoch, c.unanswered > unanswered)
-	} else if err != nil && !retriable(err) {
-		c.member.protocol = ""
+	for i, commit := range commits {
+		if id, known := r.topicID(topics[i]); err == nil && known {
+			c.history.count("committed offset")
+			c.history.commitAcknowledged(commit, id, c.partition(offsetsTopic).LeaderEpoch, c.unanswered > unanswered)
+		}
+	}
+	if err == nil || retriable(err) {
+		return err
+	}
+	c.member.protocol = ""
+	if len(topics) > 1 {
+		c.history.count(wideCommitRefused)
+		_ = c.fetchOffsets(nil, c.name, topics) // Faults may fail these reads.
 	}
 	return err
+}
+
+// newCommitRequest registers a commit for each topic. sizes may have the length of each one's metadata.
+func (c *client) newCommitRequest(topics, sizes []string) (*kmsg.OffsetCommitRequest, []*offsetCommit) {
+	req := &kmsg.OffsetCommitRequest{Group: c.name, Generation: -1}
+	var commits []*offsetCommit
+	for i, topic := range topics {
+		commit := c.history.newCommit(c.name, nil)
+		p := kmsg.OffsetCommitRequestTopicPartition{Offset: commit.offset, LeaderEpoch: -1}
+		if i < len(sizes) {
+			size, _ := strconv.Atoi(sizes[i])
+			p.Metadata = new(strings.Repeat("m", size))
+		}
+		req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{
+			Topic: topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{p},
+		})
+		commits = append(commits, commit)
+	}
+	for i, topic := range topics[1:] {
+		if id, known := c.topicID(topic); known {
+			c.history.bindCommit(commits[i+1], id, commits)
+		}
+	}
+	return req, commits
 }
 
 func (c *client) join(protocol, topic string) (err error) {
@@ -104,14 +148,27 @@ func (c *client) joinConsumer(topic string) error {
 	return err
 }
 
-// checkOffset reads a group's offset from its coordinator, or from the broker that the step names.
+// checkOffset reads a group's offsets from its coordinator, or from the broker that the step names.
 func (c *client) checkOffset(s Step) error {
 	var n *clustertest.Node
 	if s.Text("node") != "" {
 		n = c.target(s, offsetsTopic)
 	}
 	c.maxVersions[kmsg.OffsetFetch] = int16(cmp.Or(s.Number("version"), 9))
-	return c.fetchOffset(n, s.Text("group"), s.Text("topic"))
+	return c.fetchOffsets(n, s.Text("group"), committedTopics(s))
+}
+
+// fetchOffsets calls fetchOffset for each topic. The history orders requests by time, so each waits a little.
+func (c *client) fetchOffsets(n *clustertest.Node, group string, topics []string) error {
+	for i, topic := range topics {
+		if i > 0 {
+			time.Sleep(time.Millisecond)
+		}
+		if err := c.fetchOffset(n, group, topic); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func offsetFetchRequest(group, topic string) *kmsg.OffsetFetchRequest {
@@ -148,6 +205,7 @@ func (c *client) fetchOffset(n *clustertest.Node, group, topic string) (err erro
 	if p := r.before.Topic(offsetsTopic).Partition(0); p != nil {
 		offset := r.body.Groups[0].Topics[0].Partitions[0].Offset
 		c.history.offsetRead(groupTopic{group, id}, offset, p.LeaderEpoch, r.sent, topic+" on "+r.node.Host)
+		c.history.commitSeen(offset, c.partition(offsetsTopic).LeaderEpoch)
 	}
 	return nil
 }

@@ -14,9 +14,11 @@ type offsetCommit struct {
 	offset int64
 	txn    *transaction // nil outside a transaction
 	period period       // in which it was sent
+	// implies are the commits of the same request that must have taken effect if this one has.
+	implies []*offsetCommit
 
 	acknowledged bool
-	topicID      meta.UUID // once it is acknowledged
+	topicID      meta.UUID // once it is acknowledged or bound
 	leaderEpoch  int32     // the newest of the offsets topic when it was acknowledged
 	mayRepeat    bool      // a copy of its request got no reply, and can still arrive
 	effective    time.Time // from when every reader must see it, or a later one
@@ -43,6 +45,30 @@ func (h *history) commitAcknowledged(commit *offsetCommit, id meta.UUID, leaderE
 		commit.txn.offsets = append(commit.txn.offsets, commit)
 	} else {
 		h.takeEffect(commit)
+	}
+}
+
+// bindCommit notes that a commit takes effect together with any other of its request. That holds unless its
+// topic may be deleted, because a coordinator stores a request as a whole, except for unknown topics.
+func (h *history) bindCommit(commit *offsetCommit, id meta.UUID, request []*offsetCommit) {
+	defer h.lock()()
+	commit.topicID = id
+	for _, other := range request {
+		other.implies = append(other.implies, commit)
+	}
+}
+
+// commitSeen takes an offset, or -1, that a reader has got. leaderEpoch is the newest of the offsets topic.
+func (h *history) commitSeen(offset int64, leaderEpoch int32) {
+	defer h.lock()()
+	if offset < 0 {
+		return
+	}
+	for _, commit := range h.commits[offset-1].implies {
+		if commit.effective.IsZero() {
+			commit.leaderEpoch = leaderEpoch
+			h.takeEffect(commit)
+		}
 	}
 }
 

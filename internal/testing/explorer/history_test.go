@@ -169,6 +169,18 @@ func TestHistory(t *testing.T) {
 			h.commitAcknowledged(h.newCommit("g", nil), topic, 0, false)
 			h.offsetRead(groupTopic{"g", recreated}, 1, 0, later, "a")
 		}},
+		{"half of a commit", offsetRewound, func(h *history) {
+			request := []*offsetCommit{h.newCommit("g", nil), h.newCommit("g", nil)}
+			h.bindCommit(request[1], topic, request)
+			h.commitSeen(request[0].offset, 0)
+			h.offsetRead(groupTopic{"g", topic}, -1, 0, later, "a")
+		}},
+		{"none of a commit", "", func(h *history) {
+			request := []*offsetCommit{h.newCommit("g", nil), h.newCommit("g", nil)}
+			h.bindCommit(request[1], topic, request)
+			h.commitSeen(-1, 0)
+			h.offsetRead(groupTopic{"g", topic}, -1, 0, later, "a")
+		}},
 		{"a second delivery", shareRedelivered, func(h *history) {
 			h.shareAccepted(0, shareDelivery{})
 			h.shareAcquired("a", 0, shareDelivery{at: later}, "node")

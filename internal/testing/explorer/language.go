@@ -23,10 +23,10 @@ var (
 // language describes the lines of a Kafka schedule.
 func language() search.Language {
 	l := search.Language{
-		Cluster:   "mode combined controllers brokers txn minisr flush lag loss txntimeout epoch segment linger tiered untiered local journal unsynced dirs keys ordinary pace distant",
+		Cluster:   "mode combined controllers brokers txn minisr flush lag loss txntimeout epoch segment linger tiered untiered local journal unsynced dirs keys ordinary pace distant batch",
 		Setup:     map[string]string{"topic": "name replicas policy side"},
 		Actions:   map[string]string{},
-		Numbers:   "combined controllers brokers txn minisr flush epoch count acks repeat seed skip ops bytes back version tiered untiered journal unsynced dirs keys stopped reboot once accept ordinary distant",
+		Numbers:   "combined controllers brokers txn minisr flush epoch count acks repeat seed skip ops bytes back version tiered untiered journal unsynced dirs keys stopped reboot once accept ordinary distant batch",
 		Durations: "lag txntimeout segment linger for timeout restart delay local interval",
 	}
 	l.Setup["destination"] = l.Cluster

@@ -79,6 +79,6 @@ func (c *client) writeAndAccept(s Step) error {
 	if !acquired {
 		return errors.New("the member gets no record")
 	}
-	_, err = call(c, r.node, acknowledgeRequest(fetch, offset, share.AckAccept), acknowledgeCode)
+	_, err = call(c, r.node, acknowledgeRequest(fetch, share.AckAccept, offset), acknowledgeCode)
 	return err
 }

@@ -59,6 +59,7 @@ func (c *client) readLog(
 	if committed {
 		req.IsolationLevel = 1
 	}
+	decided := decisions{}
 	for {
 		req.Topics = []kmsg.FetchRequestTopic{{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 		r, err := call(c, n, req, fetchCode)
@@ -76,6 +77,11 @@ func (c *client) readLog(
 		entries, next, err := decodeFetch(fetched, p.FetchOffset)
 		c.history.entriesRead(id, entries, committed, "read from "+n.Host)
 		c.history.noteCommitted(topic, entries...)
+		if topic == transactionsTopic {
+			if err := decided.add(fetched.RecordBatches); err != nil {
+				c.history.report(transactionSplit, "in %s on %s, %v", topic, n.Host, err)
+			}
+		}
 		if c.isCopy(topic) {
 			c.mirror.copies.fetched(topic, log, entries, committed)
 		}

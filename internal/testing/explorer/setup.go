@@ -111,6 +111,9 @@ func (c *client) createTopic(name string) error {
 	if segment := c.Cluster.Duration("segment"); segment > 0 {
 		configs = append(configs, fmt.Sprint("segment.ms=", segment.Milliseconds()))
 	}
+	if limit := c.Cluster.Number("batch"); limit > 0 && name == offsetsTopic {
+		configs = append(configs, fmt.Sprint("max.message.bytes=", limit))
+	}
 	switch c.policy(name) {
 	case "retention":
 		configs = append(configs, fmt.Sprint("retention.ms=", shortRetention.Milliseconds()))

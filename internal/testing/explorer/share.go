@@ -10,8 +10,11 @@ import (
 
 const shareGroup = "sharers"
 
-// consumeShare acquires records in a new share session. It then accepts or releases the first, keeps the
-// locks, or disconnects, after which the broker releases them.
+// allShareRecords is more than a schedule leaves for the share group.
+const allShareRecords = 500
+
+// consumeShare acquires records in a new share session. It then accepts or releases some, keeps the locks, or
+// disconnects, after which the broker releases them.
 func (c *client) consumeShare(s Step) error {
 	topic := s.Text("topic")
 	if err := c.joinShareGroup(topic); err != nil {
@@ -23,20 +26,21 @@ func (c *client) consumeShare(s Step) error {
 	if err != nil {
 		return err
 	}
-	offset, acquired := firstAcquired(r.body)
-	if !acquired {
+	if _, acquired := firstAcquired(r.body); !acquired {
 		return nil
 	}
 	delivery := shareDelivery{at: r.sent, leaderEpoch: -1}
 	if p := r.before.Topic(topic).Partition(0); p != nil {
 		delivery.leaderEpoch = p.LeaderEpoch
 	}
+	var offsets []int64
 	for _, records := range r.body.Topics[0].Partitions[0].AcquiredRecords {
 		for o := records.FirstOffset; o <= records.LastOffset; o++ {
 			c.history.shareAcquired(topic, o, delivery, r.node.Host)
+			offsets = append(offsets, o)
 		}
 	}
-	c.cluster.Logf("%s acquired offset %d from %s", c.name, offset, r.node.Host)
+	c.cluster.Logf("%s acquired the offsets %v from %s", c.name, offsets, r.node.Host)
 	how := share.AckAccept
 	switch s.Text("ack") {
 	case "keep":
@@ -47,12 +51,35 @@ func (c *client) consumeShare(s Step) error {
 	case "release":
 		how = share.AckRelease
 	}
-	ack, err := call(c, r.node, acknowledgeRequest(fetch, offset, how), acknowledgeCode)
+	switch s.Text("of") {
+	case "all":
+	case "last":
+		offsets = offsets[len(offsets)-1:]
+	default:
+		offsets = offsets[:1]
+	}
+	ack, err := call(c, r.node, acknowledgeRequest(fetch, how, offsets...), acknowledgeCode)
 	if p := ack.after.Topic(topic).Partition(0); err == nil && how == share.AckAccept && p != nil {
 		c.history.count("accepted share record")
-		c.history.shareAccepted(offset, shareDelivery{at: time.Now(), leaderEpoch: p.LeaderEpoch})
+		for _, offset := range offsets {
+			c.history.shareAccepted(offset, shareDelivery{at: time.Now(), leaderEpoch: p.LeaderEpoch})
+		}
 	}
 	return err
+}
+
+// endShareSessions disconnects the share consumers. A broker keeps a group's state in memory until its last
+// session ends, so only the next consumer sees what the coordinator has stored.
+func (r *run) endShareSessions() {
+	for _, name := range r.clientNames() {
+		r.await(name, func(c *client) error {
+			if c.member.inShares {
+				c.disconnect()
+			}
+			return nil
+		})
+	}
+	r.wait(100 * time.Millisecond)
 }
 
 // shareFetchRequest asks for one record in a new share session.
@@ -85,9 +112,12 @@ func firstAcquired(r *kmsg.ShareFetchResponse) (offset int64, acquired bool) {
 	return r.Topics[0].Partitions[0].AcquiredRecords[0].FirstOffset, true
 }
 
-func acknowledgeRequest(fetch *kmsg.ShareFetchRequest, offset int64, how share.AckType) kmsg.Request {
-	batches := []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{
-		{FirstOffset: offset, LastOffset: offset, AcknowledgeTypes: []int8{int8(how)}},
+func acknowledgeRequest(fetch *kmsg.ShareFetchRequest, how share.AckType, offsets ...int64) kmsg.Request {
+	var batches []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch
+	for _, offset := range offsets {
+		batches = append(batches, kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{
+			FirstOffset: offset, LastOffset: offset, AcknowledgeTypes: []int8{int8(how)},
+		})
 	}
 	return &kmsg.ShareAcknowledgeRequest{
 		GroupID: fetch.GroupID, MemberID: fetch.MemberID, ShareSessionEpoch: -1,

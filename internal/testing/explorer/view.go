@@ -58,6 +58,16 @@ func (r *run) partition(topic string) *meta.Partition {
 	return newest
 }
 
+// topicID returns the id of a topic that is never recreated, if any running broker knows it.
+func (r *run) topicID(topic string) (id meta.UUID, known bool) {
+	for _, n := range r.brokers() {
+		if t := imageOf(n).Topic(topic); t != nil {
+			return t.ID, true
+		}
+	}
+	return id, false
+}
+
 // hasDeposedLeader reports whether a broker still takes itself for a partition's leader after it was
 // replaced. As in Apache Kafka, it can refuse a producer's request because of its outdated state.
 func (r *run) hasDeposedLeader() bool {
