@@ -63,6 +63,7 @@ const (
 	copyComplete    = "mirror: copy checked against the history"
 	positionCopied  = "mirror: group's offset copied"
 	sealInterrupted = "mirror: interrupted while sealed"
+	gapAnnounced    = "mirror: gap accepted"
 	writeRefused    = "mirror: ordinary write refused"
 )
 
@@ -72,7 +73,9 @@ func expectedPaths() []string {
 		logMoved, timeLookedUp, headerDamaged, syncsSlowed, errorsPassed, fileRemoved, nodeRetired, nodeExited,
 		copiedTwice, backupRestored, segmentSpoiled, settingChanged, copiesCompared,
 	}
-	mirrors := []string{twoCopiers, copyCaughtUp, copyComplete, positionCopied, sealInterrupted, writeRefused}
+	mirrors := []string{
+		twoCopiers, copyCaughtUp, copyComplete, positionCopied, sealInterrupted, gapAnnounced, writeRefused,
+	}
 	return slices.Concat(storage, mirrors, progressPaths(), excusePaths(), []string{wideCommitRefused},
 		slices.Collect(maps.Keys(recoveryPaths)))
 }

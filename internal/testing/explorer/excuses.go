@@ -27,6 +27,7 @@ const (
 	batchesRemoved  excuse = "excuse: the producer's batches may have been removed"
 
 	filesInconsistent excuse = "excuse: a power loss or a restore has left a gap before the dropped batches"
+	cutAtDamage       excuse = "excuse: the recovery from a disk error has cut a log at damage, and others have the rest"
 	replicaReplaced   excuse = "excuse: a stray or a doubt may be of a moved or deleted replica"
 
 	sourceTruncated excuse = "excuse: a mirror stops, and its source may have lost records"
@@ -34,14 +35,15 @@ const (
 	sourceExpired   excuse = "excuse: a mirror stops, and its source has deleted what it lacks"
 	sourceCompacted excuse = "excuse: a mirror stops, and its source has compacted what it lacks"
 	sourceDamaged   excuse = "excuse: a mirror stops, and its source was damaged"
+	gapAccepted     excuse = "excuse: a copy lacks deleted records in a gap that the operator has accepted"
 	rivalOperator   excuse = "excuse: promote or failover fails beside another one"
 )
 
 func excusePaths() (paths []string) {
 	for _, e := range []excuse{
 		recordsLost, stateLost, copyDestroyed, fewerReplicas, unseenTombstone, lateRequest, rivalProducer,
-		timedOut, deposedLeader, laterEpoch, batchesRemoved, filesInconsistent, replicaReplaced,
-		sourceTruncated, sourceRecreated, sourceExpired, sourceCompacted, sourceDamaged, rivalOperator,
+		timedOut, deposedLeader, laterEpoch, batchesRemoved, filesInconsistent, cutAtDamage, replicaReplaced,
+		sourceTruncated, sourceRecreated, sourceExpired, sourceCompacted, sourceDamaged, gapAccepted, rivalOperator,
 	} {
 		paths = append(paths, string(e))
 	}

@@ -1,7 +1,10 @@
 package explorer
 
 import (
+	"math"
+	"regexp"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -39,6 +42,7 @@ type topicCopy struct {
 	end      int64           // it has held the source's offsets below this one
 	stable   int64           // below this offset, it has held the source's markers too
 	promised int64           // the source's known end when the first promotion began
+	gapFrom  int64           // where the first gap that a copier has accepted begins, or math.MaxInt64
 }
 
 func newCopyHistory(source, local *history) *copyHistory {
@@ -53,7 +57,7 @@ func (h *copyHistory) lock() (unlock func()) {
 // follow adds a mirrored topic.
 func (h *copyHistory) follow(topic string, sourceID meta.UUID) {
 	defer h.lock()()
-	h.topics[topic] = &topicCopy{sourceID: sourceID}
+	h.topics[topic] = &topicCopy{sourceID: sourceID, gapFrom: math.MaxInt64}
 }
 
 func (h *copyHistory) exists(topic string) bool {
@@ -77,6 +81,32 @@ func (h *copyHistory) beginEnding(how ending) {
 	if h.how != byFailover {
 		h.how = how
 	}
+}
+
+// acceptedGap matches the notice of a copier that goes on after a stop for deleted records.
+var acceptedGap = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^Accepting the gap in (\w+)-0: .* removed offsets (\d+) to`)
+})
+
+// noticed takes a copier's message for the operator.
+func (h *copyHistory) noticed(text string) {
+	match := acceptedGap().FindStringSubmatch(text)
+	if match == nil {
+		return
+	}
+	defer h.lock()()
+	h.source.count(gapAnnounced)
+	first, _ := strconv.ParseInt(match[2], 10, 64)
+	t := h.topics[match[1]]
+	t.gapFrom = min(t.gapFrom, first)
+}
+
+// inAcceptedGap reports whether a copier may have passed over an offset with the operator's consent. It
+// raises the copy's start beyond such a gap in a later request, and a stop can come first. An offset that the
+// copy has shown is in no gap, unless the copy may have lost records.
+func (t *topicCopy) inAcceptedGap(offset int64, lost excuse) bool {
+	_, shown := t.seen[offset]
+	return offset >= t.gapFrom && (!shown || lost != noExcuse)
 }
 
 // hasOneSource is false if the source may have reused offsets. A copy can then rightly hold records that the
@@ -168,6 +198,7 @@ func (h *copyHistory) checkComplete(topic, policy string, log replicaLog) {
 	}
 	h.source.count(copyComplete)
 	log.host, log.topicID = "the copy on "+log.host, t.sourceID
+	log.inAcceptedGap = func(offset int64) bool { return t.inAcceptedGap(offset, lost) }
 	defer h.source.lock()()
 	h.source.checkRecordsBetween(from, end, topic, policy, log)
 }

@@ -77,3 +77,43 @@ func TestCompareCopy(t *testing.T) {
 		}
 	}
 }
+
+func TestCopyHistory_ExcusesOnlyDeletedRecordsInAnAcceptedGap(t *testing.T) {
+	const notice = "Accepting the gap in a-0: retention or DeleteRecords removed offsets 1 to 2 from the source"
+	for name, tc := range map[string]struct {
+		notice        string
+		shown, copied []int64 // earlier, and in the end
+		want          Kind
+	}{
+		"the gap":                    {notice, nil, []int64{0, 3, 4}, ""},
+		"a gap that nobody accepted": {"", nil, []int64{0, 3, 4}, recordLost},
+		"a record before the gap":    {notice, nil, []int64{3, 4}, recordLost},
+		"a record after the gap":     {notice, nil, []int64{0, 4}, recordLost},
+		"a record that it has shown": {notice, []int64{2}, []int64{0, 3, 4}, recordLost},
+	} {
+		source, local, id := newHistory(), newHistory(), meta.UUID{1}
+		source.endRun, local.endRun = func() {}, func() {}
+		for offset := range int64(5) {
+			source.stored(id, offset, source.newWrite(write{topic: "a"}), "acknowledged")
+		}
+		source.deletionRequested("a", 3)
+		h := newCopyHistory(source, local)
+		h.follow("a", id)
+		h.noticed(tc.notice)
+		log := replicaLog{lastStable: 5, highWatermark: 5}
+		for _, offsets := range [][]int64{tc.shown, tc.copied} {
+			log.entries = nil
+			for _, offset := range offsets {
+				log.entries = append(log.entries, entry{offset: offset, write: int(offset) + 1})
+			}
+			h.fetched("a", log, log.entries, true)
+		}
+		h.checkComplete("a", "", log)
+		if got := cmp.Or(source.violation, local.violation, &Violation{}); got.Kind != tc.want {
+			t.Errorf("%s: got %q, want %q", name, got, tc.want)
+		}
+		if tc.want == "" && source.reached[string(gapAccepted)] != 2 {
+			t.Errorf("%s: counted %v, want the excuse twice", name, source.reached)
+		}
+	}
+}

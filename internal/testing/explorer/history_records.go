@@ -312,7 +312,9 @@ func (h *history) checkRecordsBetween(from, end int64, topic, policy string, log
 		case policy == "compact":
 			h.checkCompacted(p, offset, log, present)
 		default:
-			h.reportUnlessLocked(h.lostFrom(o.seenIn, topic), recordLost,
+			deleted := offset < h.deleteBelow[topic] || h.mayExpireLocked(topic, policy, o.at)
+			passedOver := deleted && log.inAcceptedGap != nil && log.inAcceptedGap(offset)
+			h.reportUnlessLocked(cmp.Or(h.lostFrom(o.seenIn, topic), gapAccepted.when(passedOver)), recordLost,
 				"%s lacks write %d at offset %d of %s (%s)", log.host, o.number, offset, topic, o.how)
 		}
 	}

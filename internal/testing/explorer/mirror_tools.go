@@ -62,7 +62,10 @@ func (m *mirrorRun) launch(host string, run command, config mirror.Config) *tool
 	config.ReplicationFactor = int16(m.replicas)
 	config.Topics = func(name string) bool { return slices.Contains(m.topics, name) }
 	config.Groups = func(name string) bool { return name != lastGroup } // Both sides' checks use that one.
-	config.Notice = func(text string) { m.destination.cluster.Logf("%s: %s", host, text) }
+	config.Notice = func(text string) {
+		m.destination.cluster.Logf("%s: %s", host, text)
+		m.copies.noticed(text)
+	}
 	m.source.working.Go(func() {
 		defer close(t.exited)
 		t.report, t.err = run(ctx, config)

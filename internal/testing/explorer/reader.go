@@ -33,6 +33,8 @@ type replicaLog struct {
 	topicID                          meta.UUID
 	start, lastStable, highWatermark int64
 	entries                          []entry
+	// inAcceptedGap is nil, except for a mirror's copy that may have passed over offsets.
+	inAcceptedGap func(offset int64) bool
 }
 
 // read reads a topic from one replica, which need not be its leader.
