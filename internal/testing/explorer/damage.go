@@ -43,6 +43,7 @@ func (r *run) damage(s Step) {
 			r.history.count(headerDamaged)
 		}
 		r.cluster.Logf("%s: damaged bit %d of byte %d of %s", n.Host, bit, at, name)
+		r.history.noteDamage(n.Host, w.topic)
 		if f, err := n.Disk.OpenFile(name, os.O_WRONLY, 0); err == nil {
 			_, err = f.WriteAt([]byte{content[at] ^ 1<<bit}, int64(at))
 			r.must(err)

@@ -81,6 +81,7 @@ func (r *run) fillDisk(s Step) {
 func (r *run) failDisk(s Step) {
 	for _, n := range r.beginFault(s) {
 		r.cluster.Logf("%s: disk will fail", n.Host)
+		r.history.noteDiskError(n.Host)
 		r.progress.crashed[n.Host] = true
 		r.progress.change(func(f faults) { f.diskFailed[n.Host] = true })
 		r.machines[n].mayExit, r.machines[n].needsRestart = true, true
@@ -102,6 +103,9 @@ func (r *run) failForAWhile(s Step) {
 	for _, n := range r.beginFault(s) {
 		r.cluster.Logf("%s: disk fails for a while", n.Host)
 		r.history.count(errorsPassed)
+		if !shortage {
+			r.history.noteDiskError(n.Host)
+		}
 		m, starting := r.machines[n], n.Server() == nil
 		m.mayExit = m.mayExit || !shortage || starting
 		m.needsRestart = m.needsRestart || !shortage && r.Cluster.Number("dirs") > 1

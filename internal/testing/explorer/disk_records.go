@@ -92,5 +92,7 @@ func (l diskLog) noteKey(record diskRecord) {
 	l.lastOfKey[record.key] = max(l.lastOfKey[record.key], record.offset)
 }
 
-// supersedes reports whether the log has a later record with the same key.
-func (l diskLog) supersedes(record diskRecord) bool { return l.lastOfKey[record.key] > record.offset }
+// keeps reports whether the log has a record or, if it is compacted, a later one with the same key.
+func (l diskLog) keeps(record diskRecord, compacted bool) bool {
+	return l.has(record) || compacted && l.lastOfKey[record.key] > record.offset
+}

@@ -40,6 +40,8 @@ type history struct {
 	committed      map[committedRecord]period // when each was last acknowledged or consumed
 	assignments    map[string][][]int32       // by topic: see noteAssignment
 	inconsistentIn map[string]period          // by host: see noteInconsistentFiles
+	diskErrorIn    map[string]period          // by host: see noteDiskError
+	damagedLogs    map[hostTopic]bool
 	settings       []*setting
 
 	commits      []*offsetCommit // the commit of offset n is at index n-1
@@ -56,7 +58,7 @@ func newHistory() *history {
 		deleteBelow: map[string]int64{}, producers: map[string]map[string]bool{},
 		acknowledged: map[groupTopic][]*offsetCommit{}, accepted: map[int64]shareDelivery{},
 		committed: map[committedRecord]period{}, assignments: map[string][][]int32{},
-		inconsistentIn: map[string]period{},
+		inconsistentIn: map[string]period{}, diskErrorIn: map[string]period{}, damagedLogs: map[hostTopic]bool{},
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"path"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
@@ -54,16 +55,43 @@ func (r *run) checkCopiesKept(c logChange) {
 	for _, record := range c.records { // A tombstone can go together with the records that it deletes.
 		log.noteKey(record)
 	}
+	elsewhere := sync.OnceValue(func() diskLog { return r.logOnOtherBrokers(c.topic, c.node) })
+	compacted := r.policy(c.topic) == "compact"
 	for _, record := range required {
-		if log.has(record) || r.policy(c.topic) == "compact" && log.supersedes(record) {
+		if log.keeps(record, compacted) {
 			continue
 		}
-		cutOff := !c.wholeFolder && h.mayBeInconsistent(c.node.Host) && c.hadGapBefore(record.offset)
-		e := cmp.Or(h.lostSince(h.committedIn(c.topic, record.entry), c.topic),
-			filesInconsistent.when(cutOff))
+		e := h.lostSince(h.committedIn(c.topic, record.entry), c.topic)
+		if e == noExcuse {
+			e = h.excuseForCut(c, record.offset, elsewhere().keeps(record, compacted))
+		}
 		h.reportUnless(e, copyGivenUp, "%s %s, and no longer has the committed offset %d of %s",
 			c.node.Host, c.description, record.offset, c.topic)
 	}
+}
+
+func (r *run) logOnOtherBrokers(topic string, except *clustertest.Node) diskLog {
+	var disks []*vfs.Mem
+	for _, n := range r.brokers() {
+		if disk := n.LastDisk(); n != except && disk != nil {
+			disks = append(disks, disk)
+		}
+	}
+	return logOnDisks(topic, disks...)
+}
+
+// excuseForCut is for a record that a node has dropped because it followed a gap. After a disk error, as after
+// a power loss, a node cannot know which of its unsynced writes have reached the disk. So it takes a damaged
+// batch among them for the end of the log.
+func (h *history) excuseForCut(c logChange, offset int64, keptElsewhere bool) excuse {
+	if c.wholeFolder || !c.hadGapBefore(offset) {
+		return noExcuse
+	}
+	defer h.lock()()
+	host := c.node.Host
+	damagedAndFailed := h.damagedLogs[hostTopic{host, c.topic}] && h.diskErrorIn[host] == h.period
+	return cmp.Or(filesInconsistent.when(h.inconsistentIn[host] == h.period),
+		cutAtDamage.when(damagedAndFailed && keptElsewhere))
 }
 
 // hadGapBefore reports whether the log lacked an offset between its first segment's name and the given one.
@@ -176,7 +204,16 @@ func (h *history) noteInconsistentFiles(host string) {
 	h.inconsistentIn[host] = h.period
 }
 
-func (h *history) mayBeInconsistent(host string) bool {
+// noteDiskError takes a host whose disk may report an I/O error before the cluster next settles.
+func (h *history) noteDiskError(host string) {
 	defer h.lock()()
-	return h.inconsistentIn[host] == h.period
+	h.diskErrorIn[host] = h.period
+}
+
+type hostTopic struct{ host, topic string }
+
+// noteDamage takes a replica in which a fault has flipped a bit.
+func (h *history) noteDamage(host, topic string) {
+	defer h.lock()()
+	h.damagedLogs[hostTopic{host, topic}] = true
 }
