@@ -27,14 +27,14 @@ const (
 // shortRetention is retention.ms under the policy "retention", and delete.retention.ms under "compact".
 const shortRetention = 8 * time.Second
 
-// topicName expands the short names that schedules use for the internal topics.
-func topicName(short string) string {
-	internal := map[string]string{
-		"offsets": offsetsTopic, "transactions": transactionsTopic, "shares": sharesTopic,
-		"tiers": tiering.MetadataTopic, "checkpoints": mirrorlog.Topic,
-	}
-	return cmp.Or(internal[short], short)
+// internalTopics are the internal topics by the short names that schedules use for them.
+var internalTopics = map[string]string{
+	"offsets": offsetsTopic, "transactions": transactionsTopic, "shares": sharesTopic,
+	"tiers": tiering.MetadataTopic, "checkpoints": mirrorlog.Topic,
 }
+
+// topicName expands the short name of an internal topic.
+func topicName(short string) string { return cmp.Or(internalTopics[short], short) }
 
 func (r *run) topicStep(name string) Step {
 	for _, s := range *r.topics.Load() {

@@ -87,7 +87,8 @@ func inChildProcess(t *testing.T) Runner {
 		}
 		child := exec.CommandContext(t.Context(), os.Args[0],
 			"-test.run=TestSchedules", "-test.v", "-test.timeout=3m", "-explore.schedule="+path)
-		child.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400", "TMPDIR="+dir)
+		// A run is short. Stacks that the collector has shrunk would only have to grow again.
+		child.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400", "GODEBUG=gcshrinkstackoff=1", "TMPDIR="+dir)
 		out, err := child.CombinedOutput()
 		if _, line, ok := strings.Cut(string(out), resultPrefix); ok {
 			_ = json.NewDecoder(strings.NewReader(line)).Decode(&result)
