@@ -9,6 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/logdir"
 )
 
 // Whatever a kill has interrupted, the batches that the next run flushes must survive a power loss.
@@ -55,5 +56,21 @@ func TestFlushAfterKillSurvivesPowerLoss(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// An epoch that begins before the first segment would make the next startup look for missing segments.
+func TestFullTruncationLeavesNoEpochOnDisk(t *testing.T) {
+	t.Parallel()
+	disk := vfs.NewMem()
+	l := openLog(t, openDir(t, disk))
+	appendBatches(t, l, 40)
+	noErrors(t, l.Flush(), l.writeEpochs(l.epochs.encode()))
+	noErrors(t, l.TruncateFully(500))
+	content, readErr := vfs.ReadFile(disk.AfterPowerLoss(0), l.filePath(logdir.FileEpochs))
+	epochs, decodeErr := logdir.DecodeEpochs(content)
+	noErrors(t, readErr, decodeErr)
+	if len(epochs) > 0 {
+		t.Errorf("after TruncateFully(500), the epoch file has %v; want no entry", epochs)
 	}
 }

@@ -282,11 +282,10 @@ func (l *Log) resetFiles(segs []*segment, o batch.Offset, prefix *RemotePrefix) 
 // a prefix are written durably. The caller holds mu.
 func (l *Log) resetDerivedFiles(o batch.Offset, prefix *RemotePrefix) error {
 	if prefix == nil {
-		err := l.dropSnapshotsAfter(NoOffset)
-		if err == nil && len(l.epochs.entries()) > 0 {
-			l.epochs.set(nil)
+		if err := l.dropSnapshotsAfter(NoOffset); err != nil {
+			return err
 		}
-		return err
+		return l.clearEpochs()
 	}
 	if err := l.dropSnapshots(func(x batch.Offset) bool { return x != o }); err != nil {
 		return err
@@ -300,6 +299,24 @@ func (l *Log) resetDerivedFiles(o batch.Offset, prefix *RemotePrefix) error {
 	l.epochs.truncateEnd(o)
 	l.dropDeletedEpochs()
 	return l.writeEpochs(l.epochs.encode())
+}
+
+// clearEpochs durably removes all leader epochs, as Apache's broker does for a full truncation. A startup
+// takes an epoch that begins before the first segment for a sign of missing segments, and a repair would then
+// bring deleted records back. After a lack of space or descriptors, the write is left to the next checkpoint.
+// The caller holds mu.
+func (l *Log) clearEpochs() error {
+	if len(l.epochs.entries()) == 0 {
+		return nil
+	}
+	l.epochs.set(nil)
+	if l.dir.standalone || !l.folder.exists {
+		return nil
+	}
+	if err := l.writeEpochs(l.epochs.encode()); !vfs.IsTransient(err) {
+		return err
+	}
+	return nil
 }
 
 // removeResetMarker removes logdir.FileResetMarker from a folder that has a segment again. The caller holds
