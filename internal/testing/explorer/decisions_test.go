@@ -10,7 +10,8 @@ import (
 func TestDecisions(t *testing.T) {
 	state := func(status record.TxnStatus, startMs int64) []byte {
 		value := record.TxnValue{Version: 1, ProducerID: 7, Status: status, Start: startMs}
-		encoded, err := batch.Build(nil, batch.MetaWithoutProducer(0, 0, 0), []batch.Record{{Value: value.Encode()}})
+		records := []batch.Record{{Value: value.Encode()}}
+		encoded, err := batch.Build(nil, batch.MetaWithoutProducer(0, 0, 0), records)
 		if err != nil {
 			t.Fatal(err)
 		}

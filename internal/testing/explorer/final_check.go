@@ -25,8 +25,13 @@ const lastGroup = "last-group"
 
 func (r *run) finish() { r.inStages(r.verify, r.conclude) }
 
+// verifyBetweenSteps also checks the new transactions' outcomes, before later faults can replace a wrong
+// index or excuse it.
+func (r *run) verifyBetweenSteps(Step) { r.inStages(r.verify, r.checkOutcomesFromEachOffset) }
+
 // conclude runs the checks that no step can follow.
 func (r *run) conclude() {
+	clear(r.outcomesChecked)
 	r.inStages(r.checkOutcomesFromEachOffset, r.awaitScrub, r.stopAll, r.checkEpochFiles)
 }
 
@@ -45,7 +50,7 @@ func (r *run) awaitScrub() {
 func (r *run) verify() {
 	r.inStages(r.settle, r.drainClients, r.settle, r.awaitBalancer, r.checkLogMoves, r.endTransactions,
 		r.checkReplicas, r.checkLookups, r.checkGroups, r.checkMetadata, r.checkProgress, r.checkTiers,
-		r.checkReplicas)
+		r.checkReplicas, r.checkAbortedIndexes)
 }
 
 // inStages calls each function until there is a violation.
@@ -113,16 +118,19 @@ func (r *run) checkReplicas() {
 }
 
 // checkOutcomesFromEachOffset reads the replicas one batch at a time. Each fetch then has its own list of
-// aborted transactions, so no marker of an earlier fetch makes up for a wrong entry.
+// aborted transactions, so no marker of an earlier fetch makes up for a wrong entry. It begins where its
+// last call has ended.
 func (r *run) checkOutcomesFromEachOffset() {
 	if len(r.transactionalIDsUsed()) == 0 {
 		return
 	}
 	r.await("checker", func(c *client) error {
 		for _, topic := range r.userTopics() {
+			from := r.outcomesChecked[topic]
 			for _, n := range r.replicas(topic) {
 				// Retention may overtake this read. checkReplicas has required the replica to be readable.
-				_, _ = c.readLog(n, topic, true, 1)
+				log, _ := c.readLogFrom(from, n, topic, true, 1)
+				r.outcomesChecked[topic] = log.lastStable
 			}
 		}
 		return nil
@@ -135,7 +143,9 @@ func (c *client) awaitReplicas(topic string, committed bool) ([]replicaLog, *Vio
 	backoff := clock.Backoff{First: 100 * time.Millisecond, Max: math.MaxInt64}
 	for attempt := 1; ; attempt++ {
 		logs, v := c.readReplicas(topic, committed)
-		if v == nil || c.ctx.Err() != nil || time.Now().After(deadline) {
+		// Once the coordinator has lost records, no outcome counts, so waiting for one would show nothing.
+		excused := v != nil && v.Kind == transactionOpen && c.history.everLost(transactionsTopic) != noExcuse
+		if v == nil || excused || c.ctx.Err() != nil || time.Now().After(deadline) {
 			return logs, v
 		}
 		time.Sleep(backoff.Pause(attempt))

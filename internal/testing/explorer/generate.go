@@ -24,6 +24,8 @@ type generator struct {
 	// recoveryCrashes is the percentage of faults after which the brokers crash again while they recover.
 	recoveryCrashes int
 	bursts          int // of transactions, so far
+	// wideCommits means that an OffsetCommit may have several topics, and more bytes than fit into a batch.
+	wideCommits bool
 	// epilogue, if set, adds the last steps, which begin on a healthy cluster.
 	epilogue func()
 }
@@ -165,7 +167,10 @@ func (g *generator) chooseFaults() {
 	g.recoveryCrashes = pick(g, 0, 20, 80)
 	g.endings = pick(g, "kill kill kill stop poweroff poweroff", "kill stop stop", "kill poweroff poweroff")
 	g.faults = g.subset(pick(g, 5, 15, 30), g.crash, g.crash, g.deposeLeader, g.deposeLeader, g.deposeLeader,
-		g.outage, g.outage, g.cut, g.refuse, g.trigger, g.loseData, g.failDisk, g.longAbsence)
+		g.outage, g.outage, g.cut, g.refuse, g.trigger, g.loseData, g.failDisk, g.longAbsence, g.flap)
+	if g.Cluster.Text("loss") == "allowed" && g.Cluster.Number("combined") == 0 && g.percent(50) {
+		g.useFault(func() { g.electStaleReplica(g.focusTopic(), pick(g, g.workloads...)) })
+	}
 	g.operations = g.subset(30, g.read, g.elect, g.reassign, g.deleteRecords, g.configure)
 	g.pauses = strings.Fields(pick(g,
 		"1ms 3ms 10ms 50ms 300ms", "3ms 20ms 100ms 1s 3s", "10ms 50ms 1s 4s 12s", "1ms 20ms 600ms 6s 25s"))
@@ -207,6 +212,7 @@ func (g *generator) useTransactions() {
 func (g *generator) useGroups() {
 	g.workloads = append(g.workloads, g.useGroup, g.useGroup)
 	g.focus = append(g.focus, "offsets", "offsets", "offsets")
+	g.chooseCommitSizes()
 	if g.percent(70) {
 		g.addTopic("r", "recreated")
 		g.workloads = append(g.workloads, g.recreate)
@@ -215,6 +221,7 @@ func (g *generator) useGroups() {
 
 func (g *generator) useShareGroup() {
 	g.addTopic("shares", "-")
+	g.chooseColdInterval()
 	g.workloads = append(g.workloads, g.share, g.share)
 	g.focus = append(g.focus, "shares", "shares", "a")
 }
@@ -226,6 +233,9 @@ func (g *generator) hasTopic(name string) bool {
 // episode adds a little load, a few faults in quick succession with load between them, and then often lets
 // the cluster settle or stand idle.
 func (g *generator) episode() {
+	if g.percent(25) {
+		g.slowLinks(g.node())
+	}
 	for range g.IntN(4) {
 		g.load()
 	}

@@ -1,6 +1,7 @@
 package explorer
 
 import (
+	"fmt"
 	"strings"
 )
 
@@ -30,8 +31,12 @@ func (g *generator) transactionContent() string {
 	if g.percent(40) {
 		content += " offset=a"
 	}
-	return content
+	return fmt.Sprint(content, " rounds=", pick(g, 1, g.rounds()))
 }
+
+// rounds says how often a transaction writes its content. Only the first write to a topic is verified with
+// the coordinator.
+func (g *generator) rounds() int { return pick(g, 1, 2, 4) }
 
 func (g *generator) transact() {
 	client := g.oneOf("x x x x y y2") // y2 is the rival of y.
@@ -67,6 +72,32 @@ func (g *generator) transactionBurst() {
 	}
 }
 
+// chooseCommitSizes may limit the batches of the offsets topic to less than the largest commits need.
+func (g *generator) chooseCommitSizes() {
+	if g.wideCommits || !g.percent(60) {
+		return
+	}
+	g.wideCommits = true
+	g.Cluster = append(g.Cluster, "batch="+g.oneOf("1500 3000 6000"))
+}
+
+// commitContent returns the arguments that say for which topics a commit is, and how large.
+func (g *generator) commitContent(topic string) string {
+	if !g.wideCommits || g.percent(50) {
+		return "topic=" + topic
+	}
+	others := filter([]string{"a", "offsets"}, func(other string) bool { return other != topic })
+	sizes := []string{g.metadataSize()}
+	for range others {
+		sizes = append(sizes, g.metadataSize())
+	}
+	return fmt.Sprintf("topic=%s also=%s metadata=%s",
+		topic, strings.Join(others, ","), strings.Join(sizes, ","))
+}
+
+// metadataSize stays within offset.metadata.max.bytes, so that no partition is refused alone.
+func (g *generator) metadataSize() string { return g.oneOf("0 0 100 1000 2000 4000") }
+
 func (g *generator) useGroup() {
 	topic, version := "a", g.oneOf("8 9 10")
 	if g.hasTopic("r") {
@@ -78,11 +109,19 @@ func (g *generator) useGroup() {
 		protocol = "classic"
 	}
 	if g.percent(65) {
-		g.add("commit client=%s topic=%s protocol=%s version=%s timeout=%s", group, topic, protocol, version,
-			g.timeout())
+		g.add("commit client=%s %s protocol=%s version=%s timeout=%s", group, g.commitContent(topic), protocol,
+			version, g.timeout())
 	} else {
 		node := pick(g, "", g.node())
 		g.add("offsets client=o%d group=%s topic=%s node=%s version=%s", g.IntN(2), group, topic, node, version)
+	}
+}
+
+// chooseColdInterval often shortens the time after which a share coordinator writes idle state again, and
+// drops that of deleted topics.
+func (g *generator) chooseColdInterval() {
+	if g.percent(60) {
+		g.Cluster = append(g.Cluster, "cold="+g.oneOf("500ms 3s 20s"))
 	}
 }
 
@@ -90,8 +129,13 @@ func (g *generator) share() {
 	if g.percent(30) {
 		g.add("write client=w topic=a")
 	}
-	g.add("share client=s%d topic=a ack=%s", g.IntN(3),
+	g.add("share client=s%d topic=a %s ack=%s", g.IntN(3), g.shareRange(),
 		g.oneOf("accept accept accept release disconnect disconnect keep"))
+}
+
+// shareRange returns the arguments that say how many records a consumer acquires, and which it acknowledges.
+func (g *generator) shareRange() string {
+	return fmt.Sprintf("count=%s of=%s", g.oneOf("1 2 5"), g.oneOf("first last last all"))
 }
 
 func (g *generator) read() {

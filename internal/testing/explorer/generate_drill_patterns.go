@@ -56,8 +56,8 @@ func (d *drill) divergeAndCrash(a, b, c int) {
 	d.work()
 	d.waitFor("1ms 6s")
 	for _, broker := range []int{a, c} {
-		d.add("trigger node=%d on=truncate ops=%d crash=%s restart=1ms", broker, d.IntN(8),
-			d.oneOf("kill kill power"))
+		d.add("trigger node=%d on=truncate topic=%s ops=%d crash=%s restart=1ms", broker, d.someTarget(),
+			d.IntN(8), d.oneOf("kill kill power"))
 	}
 	d.add("reset node=%d", b)
 	d.transferTo(b)

@@ -3,9 +3,10 @@ package explorer
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 )
 
-// A drill is a schedule with one kind of state and a few long patterns of faults, which independent steps
+// A drill is a schedule with a few kinds of state and long patterns of faults, which independent steps
 // would hardly ever form. Every pattern meets every kind of state. The checks follow each pattern, before
 // later writes can hide what it has broken.
 
@@ -15,30 +16,29 @@ const drillInterval = 2
 // drill generates one. Each of its three brokers has a replica of every topic.
 type drill struct {
 	*generator
-	target string // the topic that holds the state
-	change func() // adds requests that change the state
-	via    int    // the broker that the operator asks
+	targets []string // the topics that hold the state, that of the main kind first. One broker leads them all
+	change  func()   // adds requests that change the state
+	via     int      // the broker that the operator asks
+	// lossy are the coordinators' topics, of which one loses its tail in the end.
+	lossy []string
 }
 
-// drillStates are the kinds of state. Seeds take them in turn, and each in every mode, so that a short search
-// leaves none out.
+// drillStates are the main kinds of state. Seeds take them in turn, and each in every mode, so that a short
+// search leaves none out.
 var drillStates = []struct {
 	setUp     func(*drill)
 	kraftOnly bool
 }{
 	{setUp: (*drill).records},
-	{setUp: (*drill).deletions},
-	{setUp: (*drill).compactedRecords},
 	{setUp: (*drill).mixedTransactions},
 	{setUp: (*drill).expiringTransactions},
 	{setUp: (*drill).producerEpochs, kraftOnly: true},
-	{setUp: (*drill).recreatedRecords, kraftOnly: true},
 	{setUp: (*drill).offsets, kraftOnly: true},
 	{setUp: (*drill).shareState, kraftOnly: true},
 }
 
 func generateDrill(seed uint64) Schedule {
-	d := &drill{generator: &generator{Rand: rand.New(rand.NewPCG(seed, 5))}, target: "a"}
+	d := &drill{generator: &generator{Rand: rand.New(rand.NewPCG(seed, 5))}, targets: []string{"a"}}
 	turn, kinds := seed/drillInterval, uint64(len(drillStates))
 	state, modes := drillStates[turn%kinds], []string{"elr", "noelr", "zookeeper"}
 	if state.kraftOnly {
@@ -53,15 +53,23 @@ func generateDrill(seed uint64) Schedule {
 		d.oneOf("1 2 2"))
 	d.addTopic("offsets", "compact")
 	state.setUp(d)
+	d.addSideStates()
 	patterns := d.patterns()
 	for _, i := range d.Perm(len(patterns)) {
 		order := d.Perm(len(d.brokers))
 		a, b, c := d.brokers[order[0]], d.brokers[order[1]], d.brokers[order[2]]
 		d.placeLeaders(a, pick(d.generator, a, b, c, c, c, c))
+		if d.percent(30) {
+			d.slowLinks(fmt.Sprint(pick(d.generator, a, a, b, c)))
+		}
 		patterns[i](a, b, c)
 		d.add("verify")
 	}
 	d.addSingleFaultChecks()
+	if len(d.lossy) > 0 { // This comes last, because a loss excuses some violations for the rest of the run.
+		d.add("verify")
+		d.electStaleReplica(pick(d.generator, d.lossy...), d.change)
+	}
 	return d.Schedule
 }
 
@@ -72,11 +80,11 @@ func (d *drill) patterns() []func(a, b, c int) {
 	}
 }
 
-// placeLeaders makes one broker lead the target, and another the remaining topics.
+// placeLeaders makes one broker lead the targets, and another the remaining topics.
 func (d *drill) placeLeaders(ofTarget, ofOthers int) {
 	d.via = ofTarget
 	for _, topic := range d.Setup {
-		if name := topic.Text("name"); name != d.target {
+		if name := topic.Text("name"); !slices.Contains(d.targets, name) {
 			d.add("transfer topic=%s node=%d", name, ofOthers)
 		}
 	}
@@ -90,21 +98,23 @@ func (d *drill) work() {
 
 // observe reads each replica. What any of them shows must never be taken back.
 func (d *drill) observe() {
-	for _, broker := range d.brokers {
-		d.add("read client=r%d node=%[1]d topic=%s isolation=uncommitted", broker, d.observed())
+	for _, topic := range append([]string{"a"}, d.targets[1:]...) {
+		for _, broker := range d.brokers {
+			d.add("read client=r%d node=%[1]d topic=%s isolation=uncommitted", broker, topic)
+		}
 	}
 	d.waitFor("100ms")
 }
 
-func (d *drill) observed() string {
-	if d.hasTopic("r") {
-		return "r"
-	}
-	return "a"
+// someTarget prefers the topic of the main kind of state.
+func (d *drill) someTarget() string {
+	return pick(d.generator, d.targets[0], pick(d.generator, d.targets...))
 }
 
 func (d *drill) transferTo(broker int) {
-	d.add("transfer topic=%s node=%d via=%d", d.target, broker, d.via)
+	for _, topic := range d.targets {
+		d.add("transfer topic=%s node=%d via=%d", topic, broker, d.via)
+	}
 	d.waitFor("600ms")
 }
 

@@ -145,6 +145,26 @@ func (g *generator) outage() {
 	}
 }
 
+// electStaleReplica makes a topic lose its tail. One broker ends in the middle of some work, and the others
+// go on without it. They then fail, and the operator elects it. The controllers must be separate nodes.
+func (g *generator) electStaleReplica(topic string, work func()) {
+	stale := pick(g, g.brokers...)
+	work()
+	g.add("wait for=%dms", 1+g.IntN(pick(g, 10, 40)))
+	g.add("kill node=%d", stale)
+	for range 1 + g.IntN(3) {
+		work()
+		g.waitFor("1s 3s 20s")
+	}
+	g.add("kill node=brokers")
+	g.waitFor("20s") // That is longer than any session.
+	g.add("start node=%d", stale)
+	g.waitFor("3s")
+	g.add("elect topic=%s type=unclean", topic)
+	g.waitFor("1s")
+	g.add("start node=down")
+}
+
 // longAbsence keeps a node down while the others go on for longer than retention and compaction take.
 func (g *generator) longAbsence() {
 	g.endProcesses(g.node(), "")
@@ -161,6 +181,36 @@ func (g *generator) cut() {
 		"followers:"+g.focusTopic())
 	g.add("cut node=%s from=%s way=%s", g.node(), from, g.oneOf("both both in out"))
 	g.awaitEffect()
+}
+
+// flap makes one broker's links fail and return independently of each other, for less or more than a session.
+// Meanwhile the broker may restart, also without some of its data.
+func (g *generator) flap() {
+	broker := pick(g, g.brokers...)
+	g.add("backup node=%d", broker)
+	g.load()
+	for range 2 + g.IntN(4) {
+		g.add("heal")
+		g.add("cut node=%d from=%s", broker, pick(g, "brokers,quorum", "quorum", "leader:"+g.focusTopic()))
+		switch g.IntN(4) {
+		case 0:
+			g.add("%s restart=1ms", pick(g, "restore", fmt.Sprint("wipe node=", broker)))
+		case 1:
+			g.endProcesses(fmt.Sprint(broker), "restart=1ms")
+		default:
+			pick(g, g.workloads...)()
+		}
+		g.waitFor("3s 22s")
+	}
+	if g.percent(50) {
+		g.replaceLeader(g.focusTopic())
+	}
+}
+
+// slowLinks changes the order in which messages on different links arrive.
+func (g *generator) slowLinks(node string) {
+	g.add("slowlink node=%s from=%s delay=%s", node, g.oneOf("brokers brokers quorum clients"),
+		g.oneOf("1ms 3ms 10ms"))
 }
 
 func (g *generator) refuse() {

@@ -175,7 +175,7 @@ func (m *mirrorGenerator) mirrorEpisode() {
 	}
 	g := pick(m.generator, m.faulted...)
 	if len(g.brokers) == 3 && g.Cluster.Number("combined") == 0 && m.percent(50) {
-		d, order := &drill{generator: g, target: "a", change: m.work}, m.Perm(3)
+		d, order := &drill{generator: g, targets: []string{"a"}, change: m.work}, m.Perm(3)
 		d.via = g.brokers[order[0]]
 		d.add("settle")
 		d.transferTo(d.via)

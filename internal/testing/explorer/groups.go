@@ -22,7 +22,7 @@ type member struct {
 	inShares   bool // it has joined the share group
 }
 
-// committedTopics returns the topics of a commit or offsets step. Only the first may be one that is recreated.
+// committedTopics returns the topics of a commit or offsets step. Only the first may ever be recreated.
 func committedTopics(s Step) []string {
 	topics := []string{s.Text("topic")}
 	for _, short := range s.List("also") {

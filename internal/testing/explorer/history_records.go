@@ -34,6 +34,13 @@ func (w *write) mayFollow(other *write) bool {
 	return answeredLater || w.lastUnanswered >= other.period
 }
 
+// passesForRetryOf reports whether a broker cannot tell two writes apart. That happens if a coordinator has
+// lost its log's tail, and hands out an epoch again.
+func (w *write) passesForRetryOf(other *write) bool {
+	return w != other && w.txn != nil && w.topic == other.topic && w.producerID == other.producerID &&
+		w.epoch == other.epoch && w.sequence == other.sequence
+}
+
 // transaction collects the evidence for each outcome. Evidence for both is a violation.
 type transaction struct {
 	name            string
@@ -108,11 +115,8 @@ func (h *history) storedLocked(id meta.UUID, offset int64, w *write, how string)
 	p := h.partition(id)
 	earlier, taken := p.stored[offset]
 	if taken && earlier.write != w {
-		// A coordinator that has lost its log's tail hands out an epoch again, whose batches pass for retries.
-		passesForRetry := w.txn != nil && w.producerID == earlier.producerID && w.epoch == earlier.epoch &&
-			w.sequence == earlier.sequence
 		e := h.lostFrom(earlier.seenIn, w.topic)
-		if passesForRetry {
+		if w.passesForRetryOf(earlier.write) {
 			e = cmp.Or(e, h.everLostLocked(transactionsTopic))
 		}
 		h.reportUnlessLocked(e, recordChanged, "offset %d of %s had write %d (%s), and now write %d (%s)",
@@ -309,6 +313,9 @@ func (h *history) checkRecordsBetween(from, end int64, topic, policy string, log
 		switch {
 		case present[offset], offset < from, offset >= end, offset < h.deleteBelow[topic] && offset < log.start:
 		case offset < log.start && h.mayExpireLocked(topic, policy, o.at):
+		case offset < log.start && h.mayStandForExpiredWrite(o.write, policy):
+			h.reportUnlessLocked(cmp.Or(h.lostFrom(o.seenIn, topic), h.everLostLocked(transactionsTopic)), recordLost,
+				"%s has taken write %d to %s for a retry of an expired one", log.host, o.number, topic)
 		case policy == "compact":
 			h.checkCompacted(p, offset, log, present)
 		default:
@@ -318,6 +325,14 @@ func (h *history) checkRecordsBetween(from, end int64, topic, policy string, log
 				"%s lacks write %d at offset %d of %s (%s)", log.host, o.number, offset, topic, o.how)
 		}
 	}
+}
+
+// mayStandForExpiredWrite reports whether a write may have been acknowledged with the offset of an older one,
+// which retention was allowed to delete.
+func (h *history) mayStandForExpiredWrite(w *write, policy string) bool {
+	return slices.ContainsFunc(h.writes, func(older *write) bool {
+		return w.passesForRetryOf(older) && h.mayExpireLocked(w.topic, policy, older.at)
+	})
 }
 
 // checkCompacted checks that compaction was allowed to remove the record at an offset: it was aborted, a

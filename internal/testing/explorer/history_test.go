@@ -93,6 +93,23 @@ func TestHistory(t *testing.T) {
 			acknowledge(h, 0, write{at: later})
 			h.checkReplica("a", "retention", replica(1))
 		}},
+		{"a new record that passes for a retry of an expired one", "", func(h *history) {
+			h.newWrite(write{topic: "a", txn: &transaction{}})
+			h.allowLoss(transactionsTopic)
+			acknowledge(h, 0, write{txn: &transaction{}, at: later})
+			h.checkReplica("a", "retention", replica(1))
+		}},
+		{"the same without a loss of the coordinator's records", recordLost, func(h *history) {
+			h.newWrite(write{topic: "a", txn: &transaction{}})
+			acknowledge(h, 0, write{txn: &transaction{}, at: later})
+			h.checkReplica("a", "retention", replica(1))
+		}},
+		{"the same in another epoch", recordLost, func(h *history) {
+			h.newWrite(write{topic: "a", txn: &transaction{}})
+			h.allowLoss(transactionsTopic)
+			acknowledge(h, 0, write{txn: &transaction{}, epoch: 1, at: later})
+			h.checkReplica("a", "retention", replica(1))
+		}},
 		{"compaction of an older value", "", func(h *history) {
 			acknowledge(h, 0, write{key: "k"})
 			h.checkReplica("a", "compact", replica(0, acknowledge(h, 1, write{key: "k"})))

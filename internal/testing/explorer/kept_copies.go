@@ -80,9 +80,9 @@ func (r *run) logOnOtherBrokers(topic string, except *clustertest.Node) diskLog 
 	return logOnDisks(topic, disks...)
 }
 
-// excuseForCut is for a record that a node has dropped because it followed a gap. After a disk error, as after
-// a power loss, a node cannot know which of its unsynced writes have reached the disk. So it takes a damaged
-// batch among them for the end of the log.
+// excuseForCut is for a record that a node has dropped because it followed a gap. After a disk error, as
+// after a power loss, a node cannot know which of its unsynced writes have reached the disk. So it takes a
+// damaged batch among them for the end of the log.
 func (h *history) excuseForCut(c logChange, offset int64, keptElsewhere bool) excuse {
 	if c.wholeFolder || !c.hadGapBefore(offset) {
 		return noExcuse

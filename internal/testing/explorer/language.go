@@ -23,11 +23,11 @@ var (
 // language describes the lines of a Kafka schedule.
 func language() search.Language {
 	l := search.Language{
-		Cluster:   "mode combined controllers brokers txn minisr flush lag loss txntimeout epoch segment linger tiered untiered local journal unsynced dirs keys ordinary pace distant batch",
-		Setup:     map[string]string{"topic": "name replicas policy side"},
+		Cluster:   "mode combined controllers brokers txn minisr flush lag loss txntimeout epoch segment linger tiered untiered local journal unsynced dirs keys ordinary pace distant batch cold",
+		Setup:     map[string]string{"topic": "name replicas policy segment side"},
 		Actions:   map[string]string{},
-		Numbers:   "combined controllers brokers txn minisr flush epoch count acks repeat seed skip ops bytes back version tiered untiered journal unsynced dirs keys stopped reboot once accept ordinary distant batch",
-		Durations: "lag txntimeout segment linger for timeout restart delay local interval",
+		Numbers:   "combined controllers brokers txn minisr flush epoch count acks repeat rounds seed skip ops bytes back version tiered untiered journal unsynced dirs keys stopped reboot once accept ordinary distant batch",
+		Durations: "lag txntimeout segment linger for timeout restart delay local interval cold",
 	}
 	l.Setup["destination"] = l.Cluster
 	for name, a := range actions {

@@ -57,6 +57,17 @@ func (r *run) cut(s Step) {
 	})
 }
 
+// slowLinks delays what nodes send to other hosts until the next heal. The delay must be far below every
+// timeout, because it excuses nothing.
+func (r *run) slowLinks(s Step) {
+	others := r.hosts(s.List("from"))
+	for _, n := range r.selectNodes(s.List("node")) {
+		for _, other := range others {
+			r.cluster.Net.Delay(n.Host, other, s.Duration("delay"))
+		}
+	}
+}
+
 // refuse makes a firewall reject the other nodes' connections to a node. If that is only a broker, it still
 // reaches its controller, so it has not failed.
 func (r *run) refuse(s Step) {

@@ -39,25 +39,32 @@ type replicaLog struct {
 
 // read reads a topic from one replica, which need not be its leader.
 func (c *client) read(s Step) error {
-	n := c.target(s, s.Text("topic"))
+	topic := topicName(s.Text("topic"))
+	n := c.target(s, topic)
 	if n == nil {
 		return kerr.LeaderNotAvailable
 	}
-	_, err := c.readLog(n, s.Text("topic"), s.Text("isolation") != "uncommitted",
-		cmp.Or(s.Number("bytes"), 1<<20))
+	_, err := c.readLog(n, topic, s.Text("isolation") != "uncommitted", cmp.Or(s.Number("bytes"), 1<<20))
 	return err
 }
 
 // readLog fetches a whole log from a replica, and enters what it gets in the history.
 func (c *client) readLog(
 	n *clustertest.Node, topic string, committed bool, maxBytes int,
+) (replicaLog, error) {
+	return c.readLogFrom(0, n, topic, committed, maxBytes)
+}
+
+// readLogFrom is readLog without the entries before an offset.
+func (c *client) readLogFrom(
+	from int64, n *clustertest.Node, topic string, committed bool, maxBytes int,
 ) (log replicaLog, err error) {
 	log.host = n.Host
 	if log.start, err = c.listOffset(n, topic, earliestOffset); err != nil {
 		return log, err
 	}
 	req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	p.FetchOffset, p.PartitionMaxBytes, req.MaxBytes = log.start, int32(maxBytes), int32(maxBytes)
+	p.FetchOffset, p.PartitionMaxBytes, req.MaxBytes = max(from, log.start), int32(maxBytes), int32(maxBytes)
 	if committed {
 		req.IsolationLevel = 1
 	}

@@ -40,6 +40,8 @@ type run struct {
 	progress   progressModel
 	backup     *backup
 	balancer   []string // the properties that turn it on; nil while it is off
+	// outcomesChecked is, by topic, how far checkOutcomesFromEachOffset has read.
+	outcomesChecked map[string]int64
 	// disturbed means that a fault other than a refusal has happened since the cluster last settled.
 	disturbed bool
 }
@@ -86,7 +88,7 @@ func newRun(ctx context.Context, t *testing.T, s Schedule, c *clustertest.Cluste
 	r := &run{
 		Schedule: s, ctx: ctx, cluster: c, history: h, t: t, machines: map[*clustertest.Node]*machine{},
 		clients: map[string]*client{}, deferred: make(chan func(), len(s.Steps)+1),
-		supervisor: time.NewTicker(supervisorInterval), began: time.Now(),
+		supervisor: time.NewTicker(supervisorInterval), began: time.Now(), outcomesChecked: map[string]int64{},
 	}
 	r.topics.Store(&s.Setup)
 	r.progress = r.newProgressModel()
@@ -205,6 +207,10 @@ func clusterConfig(s Step, h *history) clustertest.Config {
 	if linger := s.Duration("linger"); linger > 0 {
 		config.Properties = append(config.Properties,
 			fmt.Sprint("group.coordinator.append.linger.ms=", linger.Milliseconds()))
+	}
+	if cold := s.Duration("cold"); cold > 0 {
+		config.Properties = append(config.Properties,
+			fmt.Sprint("share.coordinator.cold.partition.snapshot.interval.ms=", cold.Milliseconds()))
 	}
 	if s.Number("distant") > 0 {
 		config.Properties = append(config.Properties, distantProperties...)

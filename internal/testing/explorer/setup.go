@@ -108,7 +108,7 @@ func (c *client) createTopic(name string) error {
 	configs := []string{
 		fmt.Sprint("min.insync.replicas=", configuredMinISR(c.Cluster)), "index.interval.bytes=100",
 	}
-	if segment := c.Cluster.Duration("segment"); segment > 0 {
+	if segment := cmp.Or(c.topicStep(name).Duration("segment"), c.Cluster.Duration("segment")); segment > 0 {
 		configs = append(configs, fmt.Sprint("segment.ms=", segment.Milliseconds()))
 	}
 	if limit := c.Cluster.Number("batch"); limit > 0 && name == offsetsTopic {

@@ -16,8 +16,8 @@ func (r *run) transactionTimeout() time.Duration {
 // transactionGroup is the group whose offsets a transactional id commits.
 func transactionGroup(id string) string { return "group-" + id }
 
-// transact continues or begins a transaction: it writes to topics, commits an offset, and then commits,
-// aborts or leaves it open. Clients with the same transactional id fence each other.
+// transact continues or begins a transaction: in each round it writes to topics and commits an offset. It
+// then commits, aborts or leaves it open. Clients with the same transactional id fence each other.
 func (c *client) transact(s Step) (err error) {
 	id := cmp.Or(s.Text("id"), c.name)
 	c.producer.transactionalID = &id
@@ -40,9 +40,11 @@ func (c *client) runTransaction(s Step) error {
 	if p.open == nil {
 		p.open, p.added = c.history.newTransaction(*p.transactionalID), map[string]bool{}
 	}
-	if err := c.fillTransaction(s); err != nil {
-		_ = c.endTransaction(false, true) // The first error is the cause.
-		return err
+	for range max(s.Number("rounds"), 1) {
+		if err := c.fillTransaction(s); err != nil {
+			_ = c.endTransaction(false, true) // The first error is the cause.
+			return err
+		}
 	}
 	if s.Text("end") == "open" {
 		return nil

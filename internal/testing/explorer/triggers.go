@@ -20,6 +20,12 @@ type trigger struct {
 	ops   int               // file operations of that node still to allow
 }
 
+// matches reports whether a file operation is the trigger's event, in the folder of its topic if it has one.
+func (t *trigger) matches(n *clustertest.Node, op vfstest.Op, name string) bool {
+	return slices.Contains(t.nodes, n) && triggerEvents[t.Text("on")](op, name) &&
+		strings.Contains(name, faultScope(t.Step))
+}
+
 // triggers is shared with the nodes' goroutines.
 type triggers struct {
 	mu      sync.Mutex
@@ -112,7 +118,7 @@ func (ts *triggers) due(n *clustertest.Node, op vfstest.Op, name string) *trigge
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	for i, t := range ts.armed {
-		if t.fired == nil && slices.Contains(t.nodes, n) && triggerEvents[t.Text("on")](op, name) {
+		if t.fired == nil && t.matches(n, op, name) {
 			t.skip--
 			if t.skip < 0 {
 				t.fired = n

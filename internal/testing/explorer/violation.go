@@ -22,19 +22,20 @@ const (
 
 // What the replicas hold, and what completes after the faults.
 const (
-	replicasDiffer  Kind = "replicas differ"
-	epochFileWrong  Kind = "leader epoch file disagrees with the batches"
-	copyGivenUp     Kind = "copy given up"
-	needlessRepair  Kind = "repair without a fault"
-	transactionOpen Kind = "transaction stays open"
-	noRecovery      Kind = "cluster does not recover"
-	noProgress      Kind = "client makes no progress"
-	factorLowered   Kind = "replication factor lowered"
-	throttleLeft    Kind = "the balancer does not finish and remove its throttles"
-	logMisplaced    Kind = "move between log directories does not end as requested"
-	notTiered       Kind = "records are not moved to remote storage"
-	objectLeft      Kind = "object left in remote storage"
-	nodeFailed      Kind = "node failed"
+	replicasDiffer    Kind = "replicas differ"
+	epochFileWrong    Kind = "leader epoch file disagrees with the batches"
+	abortedIndexWrong Kind = "transaction index disagrees with the batches"
+	copyGivenUp       Kind = "copy given up"
+	needlessRepair    Kind = "repair without a fault"
+	transactionOpen   Kind = "transaction stays open"
+	noRecovery        Kind = "cluster does not recover"
+	noProgress        Kind = "client makes no progress"
+	factorLowered     Kind = "replication factor lowered"
+	throttleLeft      Kind = "the balancer does not finish and remove its throttles"
+	logMisplaced      Kind = "move between log directories does not end as requested"
+	notTiered         Kind = "records are not moved to remote storage"
+	objectLeft        Kind = "object left in remote storage"
+	nodeFailed        Kind = "node failed"
 )
 
 // What a mirror does.

@@ -20,7 +20,7 @@ import (
 var (
 	duration  = flag.Duration("explore.time", 0, "how long to search; 0: one seed for each worker")
 	firstSeed = flag.Uint64("explore.seed", 1, "the first seed of TestExplore; 0: a fresh one")
-	seeds     = flag.Uint64("explore.seeds", 0, "how many seeds to run, however long that takes; 0: use -explore.time")
+	seeds     = flag.Uint64("explore.seeds", 0, "how many seeds to run; 0: as many as -explore.time allows")
 	workers   = flag.Int("explore.workers", runtime.GOMAXPROCS(0), "how many schedules run at once")
 	failures  = flag.Int("explore.failures", 1, "the number of failures that ends a search")
 	shrinking = flag.Duration("explore.shrink", 2*time.Minute, "how long to shrink each failure")
