@@ -3,6 +3,7 @@ package explorer
 import (
 	"math/rand/v2"
 	"path"
+	"slices"
 	"time"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
@@ -11,8 +12,9 @@ import (
 
 // backup is a copy of a broker's disk.
 type backup struct {
-	node *clustertest.Node
-	disk *vfs.Mem
+	node  *clustertest.Node
+	disk  *vfs.Mem
+	began time.Time
 	// mustStart means that the cluster was healthy, so the copy cannot pass for the last one of anything.
 	mustStart bool
 	pending   []string // the paths that a pass has yet to copy, the next one last
@@ -22,7 +24,7 @@ type backup struct {
 func (r *run) backUp(s Step) {
 	for _, n := range r.plainBrokers(s) {
 		if n.Server() != nil {
-			r.backup = &backup{node: n, disk: n.Disk.AfterPowerLoss(clustertest.KeepUnsynced)}
+			r.backup = &backup{node: n, disk: n.Disk.AfterPowerLoss(clustertest.KeepUnsynced), began: time.Now()}
 			r.backup.disk.SetLimit(vfs.Usage{})
 		}
 	}
@@ -34,7 +36,7 @@ func (r *run) copyFiles(s Step) {
 	if len(nodes) == 0 {
 		return
 	}
-	b := &backup{node: nodes[0], disk: nodes[0].Disk.AfterKill(), mustStart: !r.disturbed}
+	b := &backup{node: nodes[0], disk: nodes[0].Disk.AfterKill(), began: time.Now(), mustStart: !r.disturbed}
 	b.disk.SetLimit(vfs.Usage{})
 	for _, dir := range logDirs { // Only the machine's boot id is left.
 		r.must(b.disk.RemoveAll(dir))
@@ -99,6 +101,25 @@ func (r *run) awaitBackup() *backup {
 	return b
 }
 
+// mayOutliveTombstones reports whether the other replicas of a compacted topic may have removed a tombstone
+// or a marker that a backup lacks. docs/reference/known-issues.md tells the operator to omit that folder.
+func (r *run) mayOutliveTombstones(b *backup, topic string) bool {
+	if r.policy(topic) != "compact" || time.Since(b.began) < shortRetention {
+		return false
+	}
+	if topic == offsetsTopic {
+		return len(r.transactionalIDsUsed()) > 0
+	}
+	return r.sides()[0].history.hasTombstonesOrMarkers(topic) // A copy holds the source's writes.
+}
+
+func (h *history) hasTombstonesOrMarkers(topic string) bool {
+	defer h.lock()()
+	return slices.ContainsFunc(h.writes, func(w *write) bool {
+		return w.topic == topic && (w.tombstone || w.txn != nil)
+	})
+}
+
 // restore replaces the broker's disk by the latest backup. With reboot=1 the machine gets a new boot id.
 func (r *run) restore(s Step) {
 	b := r.awaitBackup()
@@ -113,6 +134,11 @@ func (r *run) restore(s Step) {
 		// In ZooKeeper mode a log with an old topic id waits for the operator, as on Apache's broker.
 		if r.zooKeeperMode() && r.policy(topic) == "recreated" {
 			r.must(b.disk.RemoveAll(partitionDir(b.disk, topic)))
+		}
+		if r.mayOutliveTombstones(b, topic) {
+			r.history.count(copyTooOld)
+			r.must(b.disk.RemoveAll(partitionDir(b.disk, topic)))
+			b.mustStart = false
 		}
 	}
 	b.node.Disk = b.disk.AfterKill() // The operator syncs the restored files.

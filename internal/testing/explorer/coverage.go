@@ -49,6 +49,7 @@ const (
 	nodeExited     = "node ends by itself"
 	copiedTwice    = "second pass of a copy"
 	backupRestored = "backup restored"
+	copyTooOld     = "backup restored without a compacted folder that is too old"
 	segmentSpoiled = "segment spoiled"
 	settingChanged = "setting changed"
 	copiesCompared = "log compared before and after a file operation"
@@ -71,7 +72,7 @@ const (
 func expectedPaths() []string {
 	storage := []string{
 		logMoved, timeLookedUp, headerDamaged, syncsSlowed, errorsPassed, fileRemoved, nodeRetired, nodeExited,
-		copiedTwice, backupRestored, segmentSpoiled, settingChanged, copiesCompared,
+		copiedTwice, backupRestored, copyTooOld, segmentSpoiled, settingChanged, copiesCompared,
 	}
 	mirrors := []string{
 		twoCopiers, copyCaughtUp, copyComplete, positionCopied, sealInterrupted, gapAnnounced, writeRefused,
