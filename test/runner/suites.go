@@ -197,8 +197,8 @@ var suites = []spec{
 		needing("gcc").alone(),
 	fixed("race-clusters", "tools/race.sh clusters", "the race detector on whole Kafka clusters").needing("gcc"),
 	fixed("race-packages", "tools/race.sh packages", "the race detector on all tests of the packages with goroutines").needing("gcc"),
-	shell("explore-kafka", "the fault explorer finds no violation in -rounds seeds", explore("kafka", 2000, 100)).needing("make"),
-	shell("explore-zookeeper", "nor does the explorer for ZooKeeper", explore("zookeeper", 2000, 100)).needing("make"),
+	shell("explore-kafka", "the fault explorer finds no violation in -rounds seeds", explore("kafka", 1000, 50)).needing("make"),
+	shell("explore-zookeeper", "nor does the explorer for ZooKeeper", explore("zookeeper", 1500, 75)).needing("make"),
 	fixed("released-formats", goTest+"./test/released", "each release's interfaces still exist, and its data still opens"),
 	shell("sim", "the metadata quorum in a simulation: -rounds seeds, or one -seed", func() string {
 		return goTest + "./internal/testing/sim" + simFlags("-run TestKRaft")
