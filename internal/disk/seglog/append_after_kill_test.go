@@ -67,10 +67,47 @@ func TestFullTruncationLeavesNoEpochOnDisk(t *testing.T) {
 	appendBatches(t, l, 40)
 	noErrors(t, l.Flush(), l.writeEpochs(l.epochs.encode()))
 	noErrors(t, l.TruncateFully(500))
-	content, readErr := vfs.ReadFile(disk.AfterPowerLoss(0), l.filePath(logdir.FileEpochs))
+	wantNoEpochOnDisk(t, l, disk.AfterPowerLoss(0))
+}
+
+// A kill can leave the old epoch file in a folder without segments, and the next run does not load that file.
+func TestRepeatedFullTruncationLeavesNoEpochOnDisk(t *testing.T) {
+	t.Parallel()
+	for step, completed := 1, false; !completed; step++ {
+		disk := vfs.NewMem()
+		faults := vfstest.NewFaults(disk)
+		l := openLog(t, openDir(t, faults))
+		appendBatches(t, l, 10)
+		noErrors(t, l.Flush(), l.writeEpochs(l.epochs.encode()))
+		faults.HaltAfter(step)
+		completed = l.TruncateFully(500) == nil
+
+		disk = disk.AfterKill()
+		l = openLog(t, openDir(t, disk))
+		noErrors(t, l.TruncateFully(500))
+		wantNoEpochOnDisk(t, l, disk)
+	}
+}
+
+func TestFullTruncationUsesTheReserveForTheEpochFile(t *testing.T) {
+	t.Parallel()
+	disk := vfs.NewMem()
+	l, _ := openWithReserve(t, disk)
+	noErrors(t, l.Flush(), l.writeEpochs(l.epochs.encode()))
+	disk.SetLimit(vfs.Usage{Bytes: disk.Usage().Bytes})
+	l.mu.Lock()
+	err := l.clearEpochs() // A reset frees no space if it sets the segments aside.
+	l.mu.Unlock()
+	noErrors(t, err)
+	wantNoEpochOnDisk(t, l, disk)
+}
+
+func wantNoEpochOnDisk(t *testing.T, l *Log, disk *vfs.Mem) {
+	t.Helper()
+	content, readErr := vfs.ReadFile(disk, l.filePath(logdir.FileEpochs))
 	epochs, decodeErr := logdir.DecodeEpochs(content)
 	noErrors(t, readErr, decodeErr)
 	if len(epochs) > 0 {
-		t.Errorf("after TruncateFully(500), the epoch file has %v; want no entry", epochs)
+		t.Errorf("after a full truncation, the epoch file has %v; want no entry", epochs)
 	}
 }

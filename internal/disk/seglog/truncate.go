@@ -303,20 +303,22 @@ func (l *Log) resetDerivedFiles(o batch.Offset, prefix *RemotePrefix) error {
 
 // clearEpochs durably removes all leader epochs, as Apache's broker does for a full truncation. A startup
 // takes an epoch that begins before the first segment for a sign of missing segments, and a repair would then
-// bring deleted records back. After a lack of space or descriptors, the write is left to the next checkpoint.
-// The caller holds mu.
+// bring deleted records back. The file can have epochs that the cache lacks, after a crash or a failure in an
+// earlier reset. If even the reserve has no space, the write is left to the next checkpoint. The caller holds
+// mu.
 func (l *Log) clearEpochs() error {
-	if len(l.epochs.entries()) == 0 {
-		return nil
+	if len(l.epochs.entries()) > 0 {
+		l.epochs.set(nil)
 	}
-	l.epochs.set(nil)
 	if l.dir.standalone || !l.folder.exists {
 		return nil
 	}
-	if err := l.writeEpochs(l.epochs.encode()); !vfs.IsTransient(err) {
-		return err
+	err := l.dir.opts.Reserve.Use(func() error { return l.writeEpochs(l.epochs.encode()) })
+	l.epochs.dirty = err != nil
+	if vfs.LacksSpace(err) {
+		return nil
 	}
-	return nil
+	return err
 }
 
 // removeResetMarker removes logdir.FileResetMarker from a folder that has a segment again. The caller holds
