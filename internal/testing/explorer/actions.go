@@ -10,7 +10,7 @@ var actions = map[string]action{
 	"wait":   {"for", func(r *run, s Step) { r.wait(s.Duration("for")) }},
 	"await":  {"event topic for", (*run).awaitEvent},
 	"settle": {"", func(r *run, _ Step) { r.settle() }},
-	"verify": {"", (*run).verifyBetweenSteps},
+	"verify": {"full", (*run).verifyBetweenSteps},
 	"create": {"name replicas policy", (*run).addTopic},
 
 	"balancer": {"delay", (*run).enableBalancer},

@@ -14,7 +14,7 @@ import (
 type backup struct {
 	node  *clustertest.Node
 	disk  *vfs.Mem
-	began time.Time
+	began time.Time // of its latest pass
 	// mustStart means that the cluster was healthy, so the copy cannot pass for the last one of anything.
 	mustStart bool
 	pending   []string // the paths that a pass has yet to copy, the next one last
@@ -36,7 +36,7 @@ func (r *run) copyFiles(s Step) {
 	if len(nodes) == 0 {
 		return
 	}
-	b := &backup{node: nodes[0], disk: nodes[0].Disk.AfterKill(), began: time.Now(), mustStart: !r.disturbed}
+	b := &backup{node: nodes[0], disk: nodes[0].Disk.AfterKill(), mustStart: !r.disturbed}
 	b.disk.SetLimit(vfs.Usage{})
 	for _, dir := range logDirs { // Only the machine's boot id is left.
 		r.must(b.disk.RemoveAll(dir))
@@ -59,7 +59,7 @@ func (r *run) copyAgain(s Step) {
 }
 
 func (r *run) beginPass(b *backup, s Step) {
-	b.pending = []string{"/"}
+	b.pending, b.began = []string{"/"}, time.Now()
 	r.continuePass(b, rand.New(rand.NewPCG(uint64(s.Number("seed")), 0)), s.Duration("delay"))
 }
 
@@ -107,10 +107,15 @@ func (r *run) mayOutliveTombstones(b *backup, topic string) bool {
 	if r.policy(topic) != "compact" || time.Since(b.began) < shortRetention {
 		return false
 	}
+	source := r.sides()[0].history // A mirror's copy holds the source's writes.
+	isBehind := logOnDisks(topic, b.disk).end() < r.logOnOtherBrokers(topic, b.node).end()
+	if !isBehind && !source.wroteSince(topic, b.began) {
+		return false
+	}
 	if topic == offsetsTopic {
 		return len(r.transactionalIDsUsed()) > 0
 	}
-	return r.sides()[0].history.hasTombstonesOrMarkers(topic) // A copy holds the source's writes.
+	return source.hasTombstonesOrMarkers(topic)
 }
 
 func (h *history) hasTombstonesOrMarkers(topic string) bool {

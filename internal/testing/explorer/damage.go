@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"os"
 	"path"
+	"slices"
 	"strings"
 
+	"github.com/kalda/kalda/internal/disk/sidefile"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/logdir"
@@ -43,12 +45,28 @@ func (r *run) damage(s Step) {
 			r.history.count(headerDamaged)
 		}
 		r.cluster.Logf("%s: damaged bit %d of byte %d of %s", n.Host, bit, at, name)
-		r.history.noteDamage(n.Host, w.topic)
+		if followsRecoveryPoint(n.Disk, name, content[batchStart(content, at):]) {
+			r.history.noteDamage(n.Host, w.topic)
+		}
 		if f, err := n.Disk.OpenFile(name, os.O_WRONLY, 0); err == nil {
 			_, err = f.WriteAt([]byte{content[at] ^ 1<<bit}, int64(at))
 			r.must(err)
 		}
 	}
+}
+
+// followsRecoveryPoint reports whether the first batch of some bytes from a segment may be unsynced, as far
+// as the node's next start can know.
+func followsRecoveryPoint(disk *vfs.Mem, segment string, from []byte) bool {
+	first, _, err := batch.Next(from)
+	if err != nil {
+		return true // It is damaged already.
+	}
+	folder := path.Dir(segment)
+	points, _ := sidefile.LoadOffsets(disk, path.Join(path.Dir(folder), logdir.FileRecoveryPoints))
+	return !slices.ContainsFunc(points, func(p logdir.PartitionOffset) bool {
+		return p.Topic == topicOfFolder(folder) && first.LastOffset() < p.Offset
+	})
 }
 
 // batchStart returns where the batch around a position begins, or an earlier one that is unreadable already.

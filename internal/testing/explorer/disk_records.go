@@ -92,6 +92,14 @@ func (l diskLog) noteKey(record diskRecord) {
 	l.lastOfKey[record.key] = max(l.lastOfKey[record.key], record.offset)
 }
 
+// end returns the offset after the last record.
+func (l diskLog) end() (end int64) {
+	for e := range l.entries {
+		end = max(end, e.offset+1)
+	}
+	return end
+}
+
 // keeps reports whether the log has a record or, if it is compacted, a later one with the same key.
 func (l diskLog) keeps(record diskRecord, compacted bool) bool {
 	return l.has(record) || compacted && l.lastOfKey[record.key] > record.offset

@@ -25,6 +25,7 @@ const (
 	deposedLeader   excuse = "excuse: a deposed leader may have answered"
 	laterEpoch      excuse = "excuse: the offset was committed after this coordinator was deposed"
 	batchesRemoved  excuse = "excuse: the producer's batches may have been removed"
+	expiredRetry    excuse = "excuse: a reused epoch has made a write pass for a retry of an expired one"
 
 	filesInconsistent excuse = "excuse: a power loss or a restore has left a gap before the dropped batches"
 	cutAtDamage       excuse = "excuse: the recovery from a disk error has cut a log at damage, and others have the rest"
@@ -42,7 +43,8 @@ const (
 func excusePaths() (paths []string) {
 	for _, e := range []excuse{
 		recordsLost, stateLost, copyDestroyed, fewerReplicas, unseenTombstone, lateRequest, rivalProducer,
-		timedOut, deposedLeader, laterEpoch, batchesRemoved, filesInconsistent, cutAtDamage, replicaReplaced,
+		timedOut, deposedLeader, laterEpoch, batchesRemoved, expiredRetry,
+		filesInconsistent, cutAtDamage, replicaReplaced,
 		sourceTruncated, sourceRecreated, sourceExpired, sourceCompacted, sourceDamaged, gapAccepted, rivalOperator,
 	} {
 		paths = append(paths, string(e))

@@ -26,8 +26,13 @@ const lastGroup = "last-group"
 func (r *run) finish() { r.inStages(r.verify, r.conclude) }
 
 // verifyBetweenSteps also checks the new transactions' outcomes, before later faults can replace a wrong
-// index or excuse it.
-func (r *run) verifyBetweenSteps(Step) { r.inStages(r.verify, r.checkOutcomesFromEachOffset) }
+// index or excuse it. With full=1, it checks the older ones again.
+func (r *run) verifyBetweenSteps(s Step) {
+	if s.Number("full") > 0 {
+		clear(r.outcomesChecked)
+	}
+	r.inStages(r.verify, r.checkOutcomesFromEachOffset)
+}
 
 // conclude runs the checks that no step can follow.
 func (r *run) conclude() {
@@ -143,9 +148,7 @@ func (c *client) awaitReplicas(topic string, committed bool) ([]replicaLog, *Vio
 	backoff := clock.Backoff{First: 100 * time.Millisecond, Max: math.MaxInt64}
 	for attempt := 1; ; attempt++ {
 		logs, v := c.readReplicas(topic, committed)
-		// Once the coordinator has lost records, no outcome counts, so waiting for one would show nothing.
-		excused := v != nil && v.Kind == transactionOpen && c.history.everLost(transactionsTopic) != noExcuse
-		if v == nil || excused || c.ctx.Err() != nil || time.Now().After(deadline) {
+		if v == nil || c.ctx.Err() != nil || time.Now().After(deadline) {
 			return logs, v
 		}
 		time.Sleep(backoff.Pause(attempt))

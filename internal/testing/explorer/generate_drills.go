@@ -67,7 +67,7 @@ func generateDrill(seed uint64) Schedule {
 	}
 	d.addSingleFaultChecks()
 	if len(d.lossy) > 0 { // This comes last, because a loss excuses some violations for the rest of the run.
-		d.add("verify")
+		d.add("verify full=1")
 		d.electStaleReplica(pick(d.generator, d.lossy...), d.change)
 	}
 	return d.Schedule

@@ -1,7 +1,6 @@
 package explorer
 
 import (
-	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -42,7 +41,7 @@ type topicCopy struct {
 	end      int64           // it has held the source's offsets below this one
 	stable   int64           // below this offset, it has held the source's markers too
 	promised int64           // the source's known end when the first promotion began
-	gapFrom  int64           // where the first gap that a copier has accepted begins, or math.MaxInt64
+	gaps     []acceptedRange
 }
 
 func newCopyHistory(source, local *history) *copyHistory {
@@ -57,7 +56,7 @@ func (h *copyHistory) lock() (unlock func()) {
 // follow adds a mirrored topic.
 func (h *copyHistory) follow(topic string, sourceID meta.UUID) {
 	defer h.lock()()
-	h.topics[topic] = &topicCopy{sourceID: sourceID, gapFrom: math.MaxInt64}
+	h.topics[topic] = &topicCopy{sourceID: sourceID}
 }
 
 func (h *copyHistory) exists(topic string) bool {
@@ -83,6 +82,10 @@ func (h *copyHistory) beginEnding(how ending) {
 	}
 }
 
+// acceptedRange holds the offsets that a copier may pass over after one notice. The source goes on deleting,
+// so the gap can have grown beyond the one in the notice. end is the source's known end at that time.
+type acceptedRange struct{ first, end int64 }
+
 // acceptedGap matches the notice of a copier that goes on after a stop for deleted records.
 var acceptedGap = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^Accepting the gap in (\w+)-0: .* removed offsets (\d+) to`)
@@ -98,7 +101,7 @@ func (h *copyHistory) noticed(text string) {
 	h.source.count(gapAnnounced)
 	first, _ := strconv.ParseInt(match[2], 10, 64)
 	t := h.topics[match[1]]
-	t.gapFrom = min(t.gapFrom, first)
+	t.gaps = append(t.gaps, acceptedRange{first, h.source.knownEnd(t.sourceID)})
 }
 
 // inAcceptedGap reports whether a copier may have passed over an offset with the operator's consent. It
@@ -106,7 +109,8 @@ func (h *copyHistory) noticed(text string) {
 // copy has shown is in no gap, unless the copy may have lost records.
 func (t *topicCopy) inAcceptedGap(offset int64, lost excuse) bool {
 	_, shown := t.seen[offset]
-	return offset >= t.gapFrom && (!shown || lost != noExcuse)
+	holdsOffset := func(g acceptedRange) bool { return g.first <= offset && offset < g.end }
+	return slices.ContainsFunc(t.gaps, holdsOffset) && (!shown || lost != noExcuse)
 }
 
 // hasOneSource is false if the source may have reused offsets. A copy can then rightly hold records that the

@@ -90,16 +90,23 @@ func TestCopyHistory_ExcusesOnlyDeletedRecordsInAnAcceptedGap(t *testing.T) {
 		"a record before the gap":    {notice, nil, []int64{3, 4}, recordLost},
 		"a record after the gap":     {notice, nil, []int64{0, 4}, recordLost},
 		"a record that it has shown": {notice, []int64{2}, []int64{0, 3, 4}, recordLost},
+		"a later, deleted record":    {notice, nil, []int64{0, 4}, recordLost},
 	} {
 		source, local, id := newHistory(), newHistory(), meta.UUID{1}
 		source.endRun, local.endRun = func() {}, func() {}
-		for offset := range int64(5) {
-			source.stored(id, offset, source.newWrite(write{topic: "a"}), "acknowledged")
-		}
-		source.deletionRequested("a", 3)
 		h := newCopyHistory(source, local)
 		h.follow("a", id)
-		h.noticed(tc.notice)
+		noticedAfter, deleteBelow := int64(4), int64(3)
+		if name == "a later, deleted record" {
+			noticedAfter, deleteBelow = 2, 4
+		}
+		for offset := range int64(5) {
+			source.stored(id, offset, source.newWrite(write{topic: "a"}), "acknowledged")
+			if offset == noticedAfter {
+				h.noticed(tc.notice)
+			}
+		}
+		source.deletionRequested("a", deleteBelow)
 		log := replicaLog{lastStable: 5, highWatermark: 5}
 		for _, offsets := range [][]int64{tc.shown, tc.copied} {
 			log.entries = nil

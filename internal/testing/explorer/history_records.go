@@ -314,7 +314,8 @@ func (h *history) checkRecordsBetween(from, end int64, topic, policy string, log
 		case present[offset], offset < from, offset >= end, offset < h.deleteBelow[topic] && offset < log.start:
 		case offset < log.start && h.mayExpireLocked(topic, policy, o.at):
 		case offset < log.start && h.mayStandForExpiredWrite(o.write, policy):
-			h.reportUnlessLocked(cmp.Or(h.lostFrom(o.seenIn, topic), h.everLostLocked(transactionsTopic)), recordLost,
+			epochReused := h.everLostLocked(transactionsTopic) != noExcuse
+			h.reportUnlessLocked(cmp.Or(h.lostFrom(o.seenIn, topic), expiredRetry.when(epochReused)), recordLost,
 				"%s has taken write %d to %s for a retry of an expired one", log.host, o.number, topic)
 		case policy == "compact":
 			h.checkCompacted(p, offset, log, present)

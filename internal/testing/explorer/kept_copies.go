@@ -212,7 +212,7 @@ func (h *history) noteDiskError(host string) {
 
 type hostTopic struct{ host, topic string }
 
-// noteDamage takes a replica in which a fault has flipped a bit.
+// noteDamage takes a replica in which a fault has flipped a bit after the recovery point.
 func (h *history) noteDamage(host, topic string) {
 	defer h.lock()()
 	h.damagedLogs[hostTopic{host, topic}] = true
