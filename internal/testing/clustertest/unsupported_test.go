@@ -118,10 +118,29 @@ func TestTieredTopic_IsHandedOverAndServedAgainWhenTieringEnds(t *testing.T) {
 	t.Parallel()
 	runWithMetadataStore(t, func(t *testing.T, c *Cluster, _ metadataStore, brokers []*Node) {
 		c.Produce("t", 0, "a")
+		if len(c.ZooKeepers) == 0 { // The leader hands over only if its report reaches the controller first.
+			c.Net.Delay(brokers[1].Host, c.Nodes[0].Host, 300*time.Millisecond)
+		}
 		setUncheckedConfig(c, "t", "remote.storage.enable", "true")
 		c.AwaitPartition("t", 0, func(p Partition) bool { return p.LeaderID != brokers[0].ID })
 		setUncheckedConfig(c, "t", "remote.storage.enable", "false")
 		c.AwaitISR("t", 0, brokers[0].ID, brokers[1].ID)
+		c.Produce("t", 0, "b")
+		wantValues(t, c.Consume("t", 0), "a", "b")
+	})
+}
+
+// If the follower's report comes first, the leader is the last member of the ISR, and keeps its role.
+func TestTieredTopic_IsServedAgainIfTheFollowerLeftFirst(t *testing.T) {
+	t.Parallel()
+	Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn("t", []int32{2, 3}, "min.insync.replicas=2")
+		c.Produce("t", 0, "a")
+		c.Net.Delay(c.Node(2).Host, c.Node(1).Host, 300*time.Millisecond)
+		setUncheckedConfig(c, "t", "remote.storage.enable", "true")
+		c.AwaitISR("t", 0, 2)
+		setUncheckedConfig(c, "t", "remote.storage.enable", "false")
+		c.AwaitISR("t", 0, 2, 3)
 		c.Produce("t", 0, "b")
 		wantValues(t, c.Consume("t", 0), "a", "b")
 	})
