@@ -229,7 +229,12 @@ var suites = []spec{
 	shell("bench-registry", "measures the schema registry's load, look-ups and cost when off", func() string {
 		return "go test -tags processes -run '^$' -bench . -benchtime 3x ./test/registrybench"
 	}).alone(),
-	shell("bench-raft", "compares package raft with hashicorp/raft", func() string { return "go -C bench/raft run ." }).alone(),
+	shell("bench-raft", "compares package raft with hashicorp/raft", func() string {
+		if *short {
+			return "go -C bench/raft run . -time 1s -runs 1 -control=false"
+		}
+		return "go -C bench/raft run ."
+	}).needing("unshare ip iptables").alone(),
 }
 
 // recorders are run like suites, but rewrite files of the repository and check nothing. So no level has them.
