@@ -34,6 +34,14 @@ var groups = []group{
 	{"canaries", "canaries-kafka canaries-zookeeper", ""},
 }
 
+func (g group) suites(short bool) ([]spec, error) {
+	members := g.members
+	if short {
+		members = cmp.Or(g.short, members)
+	}
+	return choose(strings.Fields(members), short)
+}
+
 // choose returns the suites that the names stand for, each once.
 func choose(names []string, short bool) (chosen []spec, _ error) {
 	if len(names) == 0 {
@@ -61,11 +69,8 @@ func expand(name string, short bool) ([]spec, error) {
 		}
 	}
 	for _, g := range groups {
-		if g.name == name && short {
-			return choose(strings.Fields(cmp.Or(g.short, g.members)), short)
-		}
 		if g.name == name {
-			return choose(strings.Fields(g.members), short)
+			return g.suites(short)
 		}
 	}
 	for _, s := range slices.Concat(suites, recorders) {
