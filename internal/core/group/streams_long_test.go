@@ -16,12 +16,7 @@ func TestStreamsGroupUnderRandomEvents(t *testing.T) {
 	for seed := range uint64(300) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			a, r := newStreamsApp(t), rand.New(rand.NewPCG(seed, 0))
-			threads := []*streamThread{
-				{id: "a1", process: "a"},
-				{id: "a2", process: "a"},
-				{id: "b", process: "b", instance: new("b")},
-				{id: "c", process: "c"},
-			}
+			threads := mixedThreads()
 			for range 200 {
 				a.randomStep(r, threads[r.IntN(len(threads))])
 				a.checkExclusive(threads)
@@ -52,12 +47,7 @@ func TestStreamsCommitsUnderRandomEvents(t *testing.T) {
 	}
 	for seed := range uint64(50) {
 		a, r := newStreamsApp(t), rand.New(rand.NewPCG(seed, 1))
-		threads := []*streamThread{
-			{id: "a1", process: "a"},
-			{id: "a2", process: "a"},
-			{id: "b", process: "b", instance: new("b")},
-			{id: "c", process: "c"},
-		}
+		threads := mixedThreads()
 		past := map[ownership]bool{}
 		code := func(o ownership) kerr.Code {
 			return a.core.checkTxnCommit(a.core.group("g"), &TxnCommit{Commit: Commit{
@@ -95,5 +85,15 @@ func TestStreamsCommitsUnderRandomEvents(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// mixedThreads returns two threads of one process, a static member, and a thread of a third process.
+func mixedThreads() []*streamThread {
+	return []*streamThread{
+		{id: "a1", process: "a"},
+		{id: "a2", process: "a"},
+		{id: "b", process: "b", instance: new("b")},
+		{id: "c", process: "c"},
 	}
 }
