@@ -249,21 +249,24 @@ func (e *election) sittingLeader() (jute.Notification, bool) {
 // it. It does once the others have had time to answer. After a failed attempt to join, it prefers a quorum
 // for another candidate, because the lost leader's quorum port may be unreachable.
 func (e *election) countsItselfFor(leader ServerID) bool {
+	held := e.mostHeldBy(leader)
 	switch {
-	case e.now < e.began+e.cfg.MinResend, e.mayHaveLostMoreThan(mostHeldBy(e.latest[leader].Vote)):
+	case e.now < e.began+e.cfg.MinResend, e.mayHaveLostMoreThan(held):
 		return false
 	case !e.failedToJoin:
 		return true
 	case leader == e.lostLeader:
 		return !e.hasQuorum() || !e.mayPassOverLostLeader(e.vote)
 	}
-	return e.mayPassOverLostLeader(e.latest[leader].Vote)
+	return e.mayPassOverLostLeader(held)
 }
 
-// mostHeldBy returns the latest history that a leader with this vote can have. A leader that serves names its
-// own epoch, but still the zxid with which it was elected.
-func mostHeldBy(v jute.Vote) jute.Vote {
-	if v.Epoch > v.Zxid.Epoch() {
+// mostHeldBy returns the latest history that a leader can have. Until it serves, it repeats the vote with
+// which it was looking. Once it serves, it names its own epoch, but still the zxid with which it was elected.
+func (e *election) mostHeldBy(leader ServerID) jute.Vote {
+	v := e.latest[leader].Vote
+	mayServe := v != e.seekers[leader] && v.Epoch > v.Zxid.Epoch()
+	if mayServe {
 		v.Zxid = math.MaxInt64
 	}
 	return v
