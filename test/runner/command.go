@@ -85,7 +85,7 @@ func readOutput(output io.Reader, s spec) (checks int, _ string) {
 }
 
 func (s spec) isPassedCheck(line string) bool {
-	if s.pkg != "" && packageLine.MatchString(line) {
+	if packageLine.MatchString(line) && (s.pkg != "" || strings.Contains(line, "[no tests to run]")) {
 		return false
 	}
 	// A test passes even if the pattern selects none of its subtests, so only those count then.

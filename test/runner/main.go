@@ -37,13 +37,23 @@ func main() {
 	for flag.Parse(); flag.NArg() > 0; _ = flag.CommandLine.Parse(flag.Args()[1:]) { // Flags may follow names.
 		names = append(names, flag.Arg(0))
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := signal.NotifyContext(context.Background(), stopSignals()...)
 	err := run(ctx, names)
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "test/run:", err)
 		os.Exit(1)
 	}
+}
+
+// stopSignals returns the signals on which the runner stops its suites. SIGPIPE comes when Ctrl-C has already
+// ended a tee that reads the output.
+func stopSignals() []os.Signal {
+	signals := []os.Signal{os.Interrupt, syscall.SIGTERM, syscall.SIGPIPE}
+	if underNohup := signal.Ignored(syscall.SIGHUP); !underNohup {
+		signals = append(signals, syscall.SIGHUP)
+	}
+	return signals
 }
 
 func run(ctx context.Context, names []string) error {
@@ -83,6 +93,7 @@ func run(ctx context.Context, names []string) error {
 		if err != nil {
 			return err
 		}
+		defer plan.progress.close()
 	}
 	if *suite.Kalda == "" && slices.ContainsFunc(plan.chosen, func(s spec) bool { return s.pkg != "" }) {
 		// A private copy, so that a build during the run does not change what is tested.

@@ -61,6 +61,9 @@ func (p plan) run(env *launch.Env) []result {
 		}
 		running.Go(func() {
 			results[i] = p.runAndSave(env, s)
+			if results[i].Outcome == unfinished && earlier.Outcome == failed {
+				results[i] = earlier
+			}
 			for range need {
 				<-slots
 			}

@@ -39,6 +39,14 @@ func (c *clone) commit() {
 	c.shell("git -c user.name=test -c user.email=test@example.com commit -qam change")
 }
 
+func (c *clone) forget() {
+	p, err := openProgress(c.env, c.outside, nil, true)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	p.close()
+}
+
 // suite returns one that notes its start, and passes if the command succeeds.
 func (c *clone) suite(name, command string) spec {
 	return fixed(name, "OUT='"+c.outside+"'; echo "+name+` >>"$OUT/started"; `+command+" && echo ok check", "")
@@ -54,6 +62,7 @@ func (c *clone) run(p plan, flags ...string) (started, table string, err error) 
 	if err != nil {
 		c.t.Fatal(err)
 	}
+	defer p.progress.close()
 	var out strings.Builder
 	err = printResults(&out, p.run(c.env))
 	names, _ := os.ReadFile(log)
@@ -98,8 +107,8 @@ func TestFailureStaysInTheTableAfterAPass(t *testing.T) {
 	c.shell("touch '" + c.outside + "/mended'")
 	for range 2 {
 		_, table, err := c.run(p)
-		if err != nil || !strings.Contains(table, "ok, but failed in 2 of 3 runs") || !strings.Contains(table, "the cause") {
-			t.Errorf("run() = %v, and printed %s\nwant a pass with both failures and their cause", err, table)
+		if err == nil || !strings.Contains(table, "ok, but failed in 2 of 3 runs") || !strings.Contains(table, "the cause") {
+			t.Errorf("run() = %v, and printed %s\nwant an error, and both failures with their cause", err, table)
 		}
 	}
 }
@@ -107,6 +116,7 @@ func TestFailureStaysInTheTableAfterAPass(t *testing.T) {
 func TestResultsBelongToOneSourceAndItsFlags(t *testing.T) {
 	c := newClone(t)
 	p := plan{chosen: []spec{c.suite("a", "true")}}
+	binary := filepath.Join(c.outside, "kalda")
 	for _, step := range []struct {
 		what   string
 		change func()
@@ -121,7 +131,11 @@ func TestResultsBelongToOneSourceAndItsFlags(t *testing.T) {
 		{"a new file", func() { c.shell("echo 1 >new") }, nil, "a"},
 		{"a change of the new file", func() { c.shell("echo 2 >new") }, nil, "a"},
 		{"its removal", func() { c.shell("rm new") }, nil, ""},
-		{"-again", func() { _, _ = openProgress(c.env, c.outside, nil, true) }, nil, "a"},
+		{"-keep", func() {}, []string{"-keep=true"}, ""},
+		{"another binary", func() { c.shell("echo 1 >'" + binary + "'") }, []string{"-kalda=" + binary}, "a"},
+		{"its next build", func() { c.shell("echo 2 >'" + binary + "'") }, []string{"-kalda=" + binary}, "a"},
+		{"-again", c.forget, nil, "a"},
+		{"other flags for Go", func() { t.Setenv("GOFLAGS", "-run=One") }, nil, "a"},
 	} {
 		step.change()
 		if started, _, err := c.run(p, step.flags...); started != step.want || err != nil {
@@ -166,5 +180,41 @@ func TestSuitesThatDoNotRunAreNamed(t *testing.T) {
 	}
 	if _, err := chooseSkipped("smoke,no-such-suite"); err == nil {
 		t.Error("-skip accepted an unknown name")
+	}
+}
+
+func TestAnInterruptionDoesNotHideAFailure(t *testing.T) {
+	c := newClone(t)
+	p := plan{chosen: []spec{c.suite("a", "echo FAIL the cause && false")}}
+	_, _, _ = c.run(p)
+	ctx, interrupt := context.WithCancel(t.Context())
+	interrupt()
+	c.env.Ctx = ctx
+	if _, table, err := c.run(p); err == nil || err.Error() != "failed: a" || !strings.Contains(table, "the cause") {
+		t.Errorf("run() = %v, and printed %s\nwant the earlier failure", err, table)
+	}
+}
+
+func TestARunWithoutATestFails(t *testing.T) {
+	c := newClone(t)
+	a := fixed("a", "echo 'ok  github.com/kalda/kalda/embed 0.1s [no tests to run]'", "")
+	if _, table, err := c.run(plan{chosen: []spec{a}}); err == nil || !strings.Contains(table, "no test ran") {
+		t.Errorf("run() = %v, and printed %s\nwant that no test ran", err, table)
+	}
+	b := []spec{c.suite("b", "true")}
+	if _, _, err := c.run(plan{chosen: b, skipped: b}); err == nil {
+		t.Error("run() succeeded, although it skipped every suite")
+	}
+}
+
+func TestASecondCallForTheSameSourceIsRefused(t *testing.T) {
+	c := newClone(t)
+	first, err := openProgress(c.env, c.outside, nil, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer first.close()
+	if _, err := openProgress(c.env, c.outside, nil, true); err == nil {
+		t.Error("openProgress() succeeded beside another call")
 	}
 }

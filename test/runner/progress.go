@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 
 	"github.com/kalda/kalda/test/launch"
 )
@@ -20,7 +21,8 @@ import (
 type progress struct {
 	env    *launch.Env
 	file   string
-	source string // as describeSource returned it when the call began
+	source string   // as describeSource returned it when the call began
+	lock   *os.File // keeps a second call from overwriting these results
 
 	mu      sync.Mutex
 	results map[string]result // the last one of each suite that has passed or failed
@@ -35,27 +37,50 @@ func openProgress(env *launch.Env, dir string, flags []string, forget bool) (*pr
 	if err != nil {
 		return nil, err
 	}
-	name := fmt.Sprintf("%.8x.json", sha256.Sum256(fmt.Append(nil, source, flags)))
+	conditions, err := describeConditions(env, flags)
+	if err != nil {
+		return nil, err
+	}
+	name := fmt.Sprintf("%.8x.json", sha256.Sum256([]byte(source+conditions)))
 	p := &progress{env: env, file: filepath.Join(dir, name), source: source, results: map[string]result{}}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
-	if forget {
-		return p, os.RemoveAll(p.file)
+	if p.lock, err = os.Create(p.file + ".lock"); err != nil {
+		return nil, err
 	}
+	err = syscall.Flock(int(p.lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+	switch {
+	case err != nil:
+		err = fmt.Errorf("another call is running the level all for %s: %w", source, err)
+	case forget:
+		err = os.RemoveAll(p.file)
+	default:
+		err = p.load()
+	}
+	if err != nil {
+		p.close()
+		return nil, err
+	}
+	return p, nil
+}
+
+func (p *progress) load() error {
 	text, err := os.ReadFile(p.file)
 	if errors.Is(err, fs.ErrNotExist) {
-		return p, nil
+		return nil
 	}
 	if err == nil {
 		err = json.Unmarshal(text, &p.results)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("reading the results in %s, which -again discards: %w", p.file, err)
+		return fmt.Errorf("reading the results in %s, which -again discards: %w", p.file, err)
 	}
-	fmt.Printf("Continuing the run for %s, in which %d suites have ended.\n", source, len(p.results))
-	return p, nil
+	fmt.Printf("Continuing the run for %s, in which %d suites have ended.\n", p.source, len(p.results))
+	return nil
 }
+
+func (p *progress) close() { _ = p.lock.Close() }
 
 // resultOf returns the last result of a suite, or the zero value. A nil progress has none.
 func (p *progress) resultOf(suite string) result {
@@ -68,11 +93,12 @@ func (p *progress) resultOf(suite string) result {
 }
 
 // checkSource returns an error if the source has changed since the call began. Each suite compiles its tests
-// when it starts, so the results would then belong to no one commit.
+// when it starts, so the results would then belong to no one commit. An edit that is undone before the next
+// suite starts or ends goes unnoticed.
 func (p *progress) checkSource() error {
 	source, err := describeSource(p.env)
 	if err == nil && source != p.source {
-		return errors.New("the source has changed during the run")
+		return errors.New("the source has changed during the run; git status shows where")
 	}
 	return err
 }
@@ -134,4 +160,28 @@ func describeSource(env *launch.Env) (string, error) {
 		fmt.Fprintf(hash, "%q %x\n", name, sha256.Sum256(text))
 	}
 	return fmt.Sprintf("%s with the uncommitted changes %.4x", source, hash.Sum(nil)), nil
+}
+
+// describeConditions names what a result depends on besides the source: Go's version and flags, the suites'
+// flags, and the contents of the binaries that those name.
+func describeConditions(env *launch.Env, flags []string) (string, error) {
+	conditions, err := env.Output(env.Root, nil, "go", "env", "GOVERSION", "GOFLAGS")
+	if err != nil {
+		return "", err
+	}
+	for _, f := range flags {
+		name, value, _ := strings.Cut(f, "=")
+		switch name {
+		case "-keep":
+		case "-kalda", "-baseline":
+			binary, err := os.ReadFile(value)
+			if err != nil {
+				return "", err
+			}
+			conditions += fmt.Sprintf("%s=%x\n", name, sha256.Sum256(binary))
+		default:
+			conditions += f + "\n"
+		}
+	}
+	return conditions, nil
 }

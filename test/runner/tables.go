@@ -14,7 +14,11 @@ func printResults(out io.Writer, results []result) error {
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "\nsuite\tchecks passed\tseconds\tCPU seconds\tresult")
 	names := map[outcome][]string{}
+	var failedBefore []string
 	for _, r := range results {
+		if r.Outcome == passed && r.EarlierFailures > 0 {
+			failedBefore = append(failedBefore, r.Name)
+		}
 		names[r.Outcome] = append(names[r.Outcome], r.Name)
 		fmt.Fprintf(table, "%s\t%d\t%.0f\t%.0f\t%s\n", r.Name, r.Checks, r.Took.Seconds(), r.CPU.Seconds(), r.verdict())
 	}
@@ -31,6 +35,12 @@ func printResults(out io.Writer, results []result) error {
 		if len(names[bad]) > 0 {
 			err = errors.Join(err, fmt.Errorf("%s: %s", bad, strings.Join(names[bad], ", ")))
 		}
+	}
+	if len(failedBefore) > 0 {
+		err = errors.Join(err, fmt.Errorf("failed in an earlier call: %s", strings.Join(failedBefore, ", ")))
+	}
+	if err == nil && len(names[passed]) == 0 {
+		return errors.New("no suite ran")
 	}
 	return err
 }
