@@ -348,11 +348,16 @@ groups:
           summary: "Over 1% of the Produce requests to {{ $labels.instance }} take more than a second."
           runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#slow-requests
 
+      # A consumer that chooses its own partitions, as Flink's does, is no member. Its commits show that it runs.
       - alert: KafkaConsumerLagging
         expr: |
           max by (job, consumergroup, topic) (kafka_consumergroup_lag_seconds) > 300
           and on (job, consumergroup) kafka_consumergroup_members > 0
           unless on (job, consumergroup, topic) kalda_consumergroup_topic_left == 1
+          or
+          max by (job, consumergroup, topic) (kafka_consumergroup_lag_seconds) > 300
+          and on (job, consumergroup, topic) changes(kafka_consumergroup_current_offset_sum[30m]) > 1
+          unless on (job, consumergroup) max_over_time(kafka_consumergroup_members[30m]) > 0
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -530,6 +530,34 @@ tests:
               summary: "Group g has lost all members, and records wait in t."
               runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#consumer-lag
 
+  # Of three groups without members, one keeps committing, one was reset once, and one has just stopped.
+  - interval: 1m
+    input_series:
+      - series: kafka_consumergroup_lag_seconds{job="k",instance="n1",consumergroup="job",topic="t",partition="0"}
+        values: 400x60
+      - series: kafka_consumergroup_current_offset_sum{job="k",instance="n1",consumergroup="job",topic="t"}
+        values: 0+1x60
+      - series: kafka_consumergroup_members{job="k",instance="n1",consumergroup="job"}
+        values: 0x60
+      - series: kafka_consumergroup_lag_seconds{job="k",instance="n1",consumergroup="reset",topic="t",partition="0"}
+        values: 400x60
+      - series: kafka_consumergroup_current_offset_sum{job="k",instance="n1",consumergroup="reset",topic="t"}
+        values: 9x5 0x54
+      - series: kafka_consumergroup_lag_seconds{job="k",instance="n1",consumergroup="stopped",topic="t",partition="0"}
+        values: 0x9 400x50
+      - series: kafka_consumergroup_current_offset_sum{job="k",instance="n1",consumergroup="stopped",topic="t"}
+        values: 0+1x5 5x54
+      - series: kafka_consumergroup_members{job="k",instance="n1",consumergroup="stopped"}
+        values: 1x5 0x54
+    alert_rule_test:
+      - alertname: KafkaConsumerLagging
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: warning, consumergroup: job, topic: t, job: k}
+            exp_annotations:
+              summary: "Group job is over five minutes behind in t."
+              runbook_url: https://github.com/kalda/kalda/blob/main/docs/runbooks.md#consumer-lag
+
   - interval: 1m
     input_series:
       - series: kalda_consumergroup_lag_complete{job="k",instance="n1"}
