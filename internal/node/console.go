@@ -39,7 +39,7 @@ func (n *Node) startMonitoring() {
 	n.queries = sync.OnceValue(func() *kafkaquery.Pool {
 		pool := n.newQueries(brokers)
 		context.AfterFunc(n.running, pool.Close)
-		n.reg.Stream(n.observer.findings.WriteMetric)
+		n.reg.Stream(n.observer.ownShare.WriteMetric)
 		n.register(pool)
 		return pool
 	})

@@ -24,10 +24,11 @@ const (
 	controlPlaneTimeout = time.Second
 )
 
-// observer examines the whole cluster from this node, under the node's own identity.
+// observer examines the cluster from this node, under the node's own identity.
 type observer struct {
-	findings  *healthquery.Cache
-	collector healthquery.Collector
+	findings  *healthquery.Cache     // about the whole cluster, for the console
+	ownShare  *healthquery.Cache     // about this node's share, for its metrics
+	collector *healthquery.Collector // of ownShare; its links also serve the questions of other observers
 
 	controllers *healthquery.Links            // in KRaft mode
 	ensemble    healthquery.EnsembleCollector // in ZooKeeper mode
@@ -37,7 +38,30 @@ type observer struct {
 // is nil if the node cannot call brokers.
 func (n *Node) startHealth(brokers transport.Network) {
 	o := &n.observer
-	o.collector = healthquery.Collector{
+	switch mode := n.source.(type) {
+	case *kraftNode:
+		o.controllers = healthquery.NewLinks(mode.controllerNetwork(), "", controlPlaneTimeout)
+		context.AfterFunc(n.running, o.controllers.Close)
+	case *zooKeeperNode:
+		o.ensemble.Network, o.ensemble.Timeout = zkquery.NetworkOf(mode.session), controlPlaneTimeout
+	}
+	cacheOf := func(collector *healthquery.Collector) *healthquery.Cache {
+		return healthquery.NewCache(n.running, func(ctx context.Context) healthquery.Result {
+			c := n.describeCluster(brokers != nil)
+			collector.Collect(ctx, c)
+			return c.Findings
+		})
+	}
+	o.collector = n.newCollector(brokers)
+	o.collector.OwnShare = true
+	o.ownShare, o.findings = cacheOf(o.collector), cacheOf(n.newCollector(brokers))
+	n.wg.Go(n.sampleVitals)
+}
+
+// newCollector returns one with connections of its own, so that its calls wait for no other collection.
+func (n *Node) newCollector(brokers transport.Network) *healthquery.Collector {
+	collector := &healthquery.Collector{
+		Self: meta.NodeID(n.cfg.NodeID), Memory: n.memory,
 		Brokers: healthquery.NewLinks(brokers, n.id.cluster, healthCallTimeout),
 		TryDial: func(ctx context.Context, addr string) error {
 			conn, err := n.network.Dial(ctx, addr)
@@ -50,23 +74,13 @@ func (n *Node) startHealth(brokers transport.Network) {
 			return healthquery.Answer{Report: n.report(), ControlPlane: n.source.controlPlane(ctx)}, nil
 		},
 	}
-	switch mode := n.source.(type) {
-	case *kraftNode:
-		o.controllers = healthquery.NewLinks(mode.controllerNetwork(), "", controlPlaneTimeout)
-		toLeader := healthquery.NewLinks(mode.controllerNetwork(), "", healthCallTimeout)
-		o.collector.Controller, o.collector.KnowsMoves = activeController{mode, toLeader}, true
-		context.AfterFunc(n.running, o.controllers.Close)
+	context.AfterFunc(n.running, collector.Brokers.Close)
+	if kraft, ok := n.source.(*kraftNode); ok {
+		toLeader := healthquery.NewLinks(kraft.controllerNetwork(), "", healthCallTimeout)
 		context.AfterFunc(n.running, toLeader.Close)
-	case *zooKeeperNode:
-		o.ensemble.Network, o.ensemble.Timeout = zkquery.NetworkOf(mode.session), controlPlaneTimeout
+		collector.Controller, collector.KnowsMoves = activeController{kraft, toLeader}, true
 	}
-	context.AfterFunc(n.running, o.collector.Brokers.Close)
-	o.findings = healthquery.NewCache(n.running, func(ctx context.Context) healthquery.Result {
-		c := n.describeCluster(brokers != nil)
-		o.collector.Collect(ctx, c)
-		return c.Findings
-	})
-	n.wg.Go(n.sampleVitals)
+	return collector
 }
 
 // activeController calls whichever controller leads the quorum.

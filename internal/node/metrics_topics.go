@@ -54,7 +54,9 @@ func (n *Node) registerTopics(queries *kafkaquery.Pool) {
 		}
 		groups, self := make([]*kafkaquery.Group, len(listed)), meta.NodeID(n.cfg.NodeID)
 		for i, g := range listed {
-			groups[i] = &kafkaquery.Group{Name: g.Group, Type: g.Type, State: g.State, Coordinator: self}
+			groups[i] = &kafkaquery.Group{
+				Name: g.Group, Type: g.Type, State: g.State, Coordinator: self, OffsetCount: g.Offsets,
+			}
 		}
 		cluster := queries.AsNode()
 		if detail != "all" {

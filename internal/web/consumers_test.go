@@ -3,6 +3,7 @@
 package web_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -94,4 +95,42 @@ func TestHealth_UsersSeeOnlyTheirOwnConsumers(t *testing.T) {
 	v.tls = clientTLS(t, ca, certs.Store{})
 	v.as("node", "n").expect("/", `"hidden-group" has lost records of hidden-topic-0, listed-0`)
 	v.as("alice", "a").expect("/", `"mine" has lost records of listed-0: up to 1 `, "hidden-", "node2:")
+}
+
+func TestHealth_OnlyTheCoordinatorExportsAGroupsFinding(t *testing.T) {
+	c := startCluster(t, clustertest.Config{Combined: 1, Brokers: 6}, "offsets.topic.num.partitions=1")
+	c.CreateTopic("t", 1, 1)
+	c.Produce("t", 0, "payload")
+	commit(c, "t", map[string]int64{"g": 0})
+	var deleted kadm.Offsets
+	deleted.AddOffset("t", 0, -1, -1)
+	_, err := c.Admin().DeleteRecords(t.Context(), deleted)
+	check(t, err)
+	coordinator := c.Admin().FindGroupCoordinators(t.Context(), "g")["g"].NodeID
+	const finding = `finding="consumer-lost-records"`
+	for id := range int32(len(c.Nodes)) {
+		v := visit(t, c.Node(1+id))
+		v.expect("/", `"g" has lost records of t-0`)
+		if 1+id == coordinator {
+			v.expect("/metrics", finding)
+		} else {
+			v.expect("/metrics", `finding="check-incomplete",node="",severity="warning"} 0`, finding)
+		}
+	}
+}
+
+func TestHealth_ASurveyInPiecesReachesTheLastGroup(t *testing.T) {
+	c := startCluster(t, clustertest.Config{Combined: 1}, "kalda.memory.limit=134217728")
+	c.CreateTopic("t", 1, 1)
+	c.Produce("t", 0, "payload")
+	offsets := map[string]int64{"last": 0}
+	for i := range 500 { // That makes three pieces.
+		offsets[fmt.Sprint("g", i)] = 1
+	}
+	commit(c, "t", offsets)
+	var deleted kadm.Offsets
+	deleted.AddOffset("t", 0, -1, -1)
+	_, err := c.Admin().DeleteRecords(t.Context(), deleted)
+	check(t, err)
+	visit(t, c.Node(1)).expect("/", `"last" has lost records of t-0`)
 }

@@ -11,7 +11,7 @@ func (c *Core) onList(in *List) Output {
 	out := &Listed{}
 	c.groups.Scan(func(_ string, g *group) bool {
 		l := ListedGroup{Group: g.id, ProtocolType: g.protocolType, State: g.state.String(), Type: "classic"}
-		l.Epoch = g.generation
+		l.Epoch, l.Offsets = g.generation, len(g.offsets)
 		if g.streams != nil {
 			l.Type, l.ProtocolType, l.State = streamsType, streamsType, g.streams.state()
 			l.Epoch = g.streams.metadata.Epoch

@@ -341,7 +341,8 @@ type Listed struct {
 type ListedGroup struct {
 	Group, ProtocolType, State, Type string
 	// Epoch rises with each rebalance. It is 0 for a share group, whose rebalances stop no member.
-	Epoch int32
+	Epoch   int32
+	Offsets int // how many it has committed
 }
 
 // Describe is a DescribeGroups request for one classic group.

@@ -70,6 +70,7 @@ const (
 	Silent       // It accepts connections, but does not answer.
 	NoConnection // The connection is refused, or times out.
 	WrongAddress // The name does not resolve, or another node answers.
+	LeftToOthers // Other nodes examine it.
 )
 
 // Topic is a topic's metadata.

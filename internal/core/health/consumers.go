@@ -34,6 +34,21 @@ type Group struct {
 	Standalone bool
 	HasMembers bool
 	Positions  []Position
+	Shortened  bool // Shorten has dropped some positions.
+}
+
+// Shorten keeps only the first position in each state.
+func (g *Group) Shorten() {
+	var kept []Position
+	seen := map[Name]bool{}
+	for _, p := range g.Positions {
+		if state := g.State(&p); !seen[state] {
+			seen[state] = true
+			kept = append(kept, p)
+		}
+	}
+	g.Shortened = g.Shortened || len(kept) < len(g.Positions)
+	g.Positions = kept
 }
 
 // Position is a group's committed offset in one partition.

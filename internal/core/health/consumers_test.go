@@ -125,3 +125,29 @@ func TestLongThrottleIsAFinding(t *testing.T) {
 		t.Error(found)
 	}
 }
+
+func TestAShortenedGroupKeepsEachState(t *testing.T) {
+	g := stuckGroup("g", "t")
+	for index := range int32(9) {
+		p := g.Positions[0]
+		p.Index, p.Start = index+1, int64(index)
+		g.Positions = append(g.Positions, p)
+	}
+	g.Shorten()
+	text := consumerFindings(t, nil, Consumers{Groups: []Group{g}})
+	for _, want := range []string{"is stuck in t-0", "lost records of t-7", "other partitions are not listed"} {
+		if len(g.Positions) != 2 || !strings.Contains(text, want) {
+			t.Errorf("%d positions give %s\nwant two, and %q", len(g.Positions), text, want)
+		}
+	}
+}
+
+func TestALinkToAnUnexaminedBrokerIsNotJudged(t *testing.T) {
+	for contact, want := range map[Contact]int{Answered: 1, LeftToOthers: 0} {
+		report := &Report{ID: 1, BrokenLinks: []BrokenLink{{To: 2, Addr: "k2:9092", Failure: "timed out"}}}
+		c := &Cluster{Brokers: []*Broker{{ID: 1, Report: report}, {ID: 2, Contact: contact}}}
+		if found := c.Findings(nil); len(found) != want {
+			t.Errorf("with contact %d, Findings() = %v; want %d", contact, found, want)
+		}
+	}
+}

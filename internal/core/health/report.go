@@ -50,6 +50,7 @@ type Report struct {
 	BrokenLinks       []BrokenLink      `json:",omitempty"`
 	LongThrottle      time.Duration     `json:",omitempty"` // a recent delay by a quota
 	OldClients        *OldClients       `json:",omitempty"`
+	ExportsFindings   bool              `json:",omitempty"` // Its metrics cover its groups and its neighbours.
 
 	// FailedCallBacks holds "address: error" by caller, while most brokers cannot reach this one. Once it has
 	// handed its leaderships over, no fetch shows that fault.

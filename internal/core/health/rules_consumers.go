@@ -93,8 +93,14 @@ func (e *evaluation) addGroup(state Name, g *Group, positions []Position) {
 	}
 	describe := e.command(tool, "--describe --group "+shellWord(g.Name, "GROUP"))
 	group := subject{where: fmt.Sprintf("group %.100q", g.Name)}
+	add := func(cause, next string) {
+		if g.Shortened {
+			cause += "; its other partitions are not listed"
+		}
+		e.addMargin(group, state, cause, next)
+	}
 	if state == ConsumerLostRecords {
-		e.addMargin(group, state,
+		add(
 			fmt.Sprintf("%s has lost records of %s: up to %d were deleted before it had committed them", group, &partitions, lost),
 			"Tell the application's owners, and note the offsets before its consumers move on: "+describe+".")
 		return
@@ -102,7 +108,7 @@ func (e *evaluation) addGroup(state Name, g *Group, positions []Position) {
 	if state == ConsumerNearLoss {
 		evidence, setting := oldest.nearestLimit()
 		arguments := fmt.Sprintf("--alter --topic %s --add-config %s", shellWord(oldest.Topic, "TOPIC"), setting)
-		e.addMargin(group, state, fmt.Sprintf("%s is about to lose records of %s: %s", group, &partitions, evidence),
+		add(fmt.Sprintf("%s is about to lose records of %s: %s", group, &partitions, evidence),
 			"Start or repair its consumers. If the disks have room, gain time with "+e.command("configs", arguments)+".")
 		return
 	}
@@ -110,8 +116,7 @@ func (e *evaluation) addGroup(state Name, g *Group, positions []Position) {
 	if oldest.History == nil {
 		verdict = "stuck or far behind"
 	}
-	e.addMargin(group, state,
-		fmt.Sprintf("%s is %s in %s: a record has waited for %v", group, verdict, &partitions, oldest.Age.Round(time.Second)),
+	add(fmt.Sprintf("%s is %s in %s: a record has waited for %v", group, verdict, &partitions, oldest.Age.Round(time.Second)),
 		"Read the log of the consumer that has these partitions. Find it with "+describe+".")
 }
 

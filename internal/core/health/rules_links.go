@@ -37,7 +37,9 @@ func (e *evaluation) collectLinks() *linkGraph {
 			continue
 		}
 		for _, link := range b.Report.BrokenLinks {
-			if e.nodeFaults[link.To] == nil { // Otherwise that fault explains it.
+			to := e.Broker(link.To)
+			mayBeExplained := e.nodeFaults[link.To] != nil || to != nil && to.Contact == LeftToOthers
+			if !mayBeExplained {
 				g.addFailure(b.ID, link)
 			}
 		}

@@ -31,6 +31,9 @@ const (
 	// milliseconds since its last commit, those since its offset last changed, and the number of commits that
 	// the coordinator has seen.
 	CommitHistory = 0x4b14 // OffsetFetch
+	// OffsetCount is empty at the top level of the request. In the response, each group has the number of its
+	// committed offsets.
+	OffsetCount = 0x4b15 // ListGroups
 )
 
 // Replication. ADR 20 explains pipelined fetches.

@@ -8,6 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/montag"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
@@ -15,6 +16,7 @@ func (b *Broker) serveListGroups(r *wire.Request, req *kmsg.ListGroupsRequest) {
 	client := b.permissions(r)
 	mayListAll := client.AllowsForAPI(acl.Cluster, acl.ClusterName)
 	in := &group.List{States: normalizeFilter(req.StatesFilter), Types: normalizeFilter(req.TypesFilter)}
+	wantsCounts := montag.Has(&req.UnknownTags, montag.OffsetCount)
 	b.cfg.Groups.List(in, func(out *group.Listed) {
 		resp := kmsg.NewPtrListGroupsResponse()
 		resp.ErrorCode = int16(out.Code)
@@ -23,12 +25,16 @@ func (b *Broker) serveListGroups(r *wire.Request, req *kmsg.ListGroupsRequest) {
 				if !mayListAll && !client.AllowsForAPI(acl.Group, g.Group) {
 					continue
 				}
-				resp.Groups = append(resp.Groups, kmsg.ListGroupsResponseGroup{
+				listed := kmsg.ListGroupsResponseGroup{
 					Group:        g.Group,
 					ProtocolType: g.ProtocolType,
 					GroupState:   g.State,
 					GroupType:    g.Type,
-				})
+				}
+				if wantsCounts {
+					montag.Set(&listed.UnknownTags, montag.OffsetCount, []int64{int64(g.Offsets)})
+				}
+				resp.Groups = append(resp.Groups, listed)
 			}
 		}
 		r.Reply(resp)

@@ -4,12 +4,12 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/health"
+	"github.com/kalda/kalda/internal/core/memory"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
@@ -25,21 +25,20 @@ type Collector struct {
 	Controller kmsg.Requestor
 	// KnowsMoves says that the metadata marks the replicas that are being added, as a KRaft image does.
 	KnowsMoves bool
+	// OwnShare limits the collection to the share of the node Self, which neighbours.go describes.
+	OwnShare bool
+	Self     meta.NodeID
+	Memory   memory.Limit
 
-	consumers  health.Consumers // of the last survey
-	nextSurvey time.Time
+	groups groupSurveys
 }
 
 // Collect adds the nodes' own answers to a cluster's metadata.
 func (k *Collector) Collect(ctx context.Context, c *health.Cluster) {
 	k.Brokers.Retain(func(id meta.NodeID) bool { return c.Broker(id) != nil })
 	var calls sync.WaitGroup
-	led := ledPartitions(c.Topics)
-	for _, b := range c.Brokers {
-		if !b.Fenced && b.Addr != "" {
-			calls.Go(func() { k.observeBroker(ctx, b, led[b.ID]) })
-		}
-	}
+	var coordinators map[meta.NodeID]bool
+	calls.Go(func() { coordinators = k.observeBrokers(ctx, c) })
 	var quorumErr error
 	if !c.ZooKeeperMode {
 		calls.Go(func() { c.Quorum, quorumErr = describeQuorum(ctx, k.Controller) })
@@ -64,7 +63,7 @@ func (k *Collector) Collect(ctx context.Context, c *health.Cluster) {
 			c.Gaps = append(c.Gaps, gap("the reassignments", err))
 		}
 	}
-	k.observeConsumers(ctx, c)
+	k.observeConsumers(ctx, c, coordinators)
 }
 
 // findZooKeeperController returns the way to the broker that is the controller, or nil.
@@ -76,7 +75,7 @@ func (k *Collector) findZooKeeperController(c *health.Cluster) kmsg.Requestor {
 	switch b := c.Broker(c.Controller); {
 	case b == nil:
 		c.NoController = "no broker is the controller"
-	case b.Contact == health.Answered:
+	case isUsable(b):
 		return k.Brokers.To(b.ID, b.Addr)
 	}
 	return nil

@@ -1,6 +1,7 @@
 package healthquery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -16,9 +17,11 @@ import (
 	"github.com/kalda/kalda/internal/query/kafkaquery"
 )
 
-// The bounds of a survey of the groups. Package kafkaquery bounds its offsets.
+// The bounds of a survey of the groups. It loads them in pieces, which package kafkaquery bounds.
 const (
-	surveyTimeout = 5 * time.Second
+	pieceTimeout = 5 * time.Second
+	// A node begins no further piece after surveyTime. Its next survey continues with the remaining groups.
+	surveyTime = 2 * time.Second
 	// A result is reused for surveyRest times as long as the survey took, so that large clusters are surveyed
 	// less often.
 	surveyRest = 20
@@ -28,22 +31,26 @@ const (
 	maxAbortedTail = 1000
 )
 
-// observeConsumers adds the groups that are in trouble, after the brokers have been observed.
-func (k *Collector) observeConsumers(ctx context.Context, c *health.Cluster) {
-	if began := time.Now(); !began.Before(k.nextSurvey) {
-		ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
-		defer cancel()
-		groups, err := k.surveyGroups(ctx, c)
-		k.consumers = health.Consumers{Groups: groups}
-		if err != nil {
-			k.consumers.Failure, _, _ = strings.Cut(reason(err), "\n")
+// observeConsumers adds the groups that are in trouble, after the brokers have been observed. It covers the
+// groups of these coordinators, or all if that is nil.
+func (k *Collector) observeConsumers(
+	ctx context.Context, c *health.Cluster, coordinators map[meta.NodeID]bool,
+) {
+	if began := time.Now(); !began.Before(k.groups.next) {
+		k.groups.failure = ""
+		isWanted := func(id meta.NodeID) bool { return coordinators == nil || coordinators[id] }
+		if err := k.surveyGroups(ctx, c, isWanted); err != nil {
+			k.groups.failure, _, _ = strings.Cut(reason(err), "\n")
 		}
-		k.nextSurvey = began.Add(surveyRest * time.Since(began))
+		k.groups.next = began.Add(surveyRest * time.Since(began))
 	}
-	c.Consumers = k.consumers
+	c.Consumers.Failure = k.groups.failure
+	for _, name := range slices.Sorted(maps.Keys(k.groups.troubled)) {
+		c.Consumers.Groups = append(c.Consumers.Groups, k.groups.troubled[name])
+	}
 }
 
-// survey is one examination of all groups.
+// survey is one examination of the groups.
 type survey struct {
 	cluster   *kafkaquery.Cluster
 	retention map[string]health.Retention // of each topic that the observer sees
@@ -53,25 +60,71 @@ type survey struct {
 	reads     int
 }
 
-func (k *Collector) surveyGroups(ctx context.Context, c *health.Cluster) ([]health.Group, error) {
+var errUnfinished = errors.New("there are many groups, and some have not had their turn yet")
+
+func (k *Collector) surveyGroups(
+	ctx context.Context, c *health.Cluster, isWanted func(meta.NodeID) bool,
+) error {
+	began := time.Now()
+	s, groups, err := k.beginSurvey(ctx, c, isWanted)
+	k.groups.forgetUnlisted(groups)
+	first, _ := searchGroups(groups, k.groups.resumeAt)
+	offsets, hasTime := kafkaquery.PieceOffsets(k.Memory), true
+	for piece := range kafkaquery.Pieces(groups[first:], offsets) {
+		if !hasTime {
+			k.groups.resumeAt = piece[0].Name
+			if k.groups.isWhole {
+				return err
+			}
+			return cmp.Or(err, errUnfinished)
+		}
+		pieceCtx, cancel := context.WithTimeout(ctx, pieceTimeout)
+		troubled, pieceErr := s.examine(pieceCtx, piece)
+		hasTime = pieceCtx.Err() == nil && (!c.OriginObserves || time.Since(began) < surveyTime)
+		cancel()
+		err = cmp.Or(err, pieceErr)
+		for _, g := range piece {
+			k.groups.forget(g.Name)
+		}
+		for _, g := range troubled {
+			k.groups.keep(g, offsets)
+		}
+	}
+	k.groups.resumeAt, k.groups.isWhole = "", true
+	return err
+}
+
+// beginSurvey lists the groups of the wanted coordinators, by name.
+func (k *Collector) beginSurvey(
+	ctx context.Context, c *health.Cluster, isWanted func(meta.NodeID) bool,
+) (_ *survey, _ []*kafkaquery.Group, err error) {
 	s := &survey{retention: map[string]health.Retention{}, mirrored: map[string]bool{}}
 	for _, m := range c.Mirrors {
 		s.mirrored[m.Topic] = true
 	}
+	mayHaveGroups := !c.OriginObserves // The topic may be hidden from the doctor's user.
 	for _, t := range c.Topics {
 		s.retention[t.Name] = t.Retention
+		if t.Name == "__consumer_offsets" {
+			hasWantedLeader := func(p *meta.Partition) bool { return isWanted(p.Leader) }
+			mayHaveGroups = slices.ContainsFunc(t.Partitions, hasWantedLeader)
+		}
 	}
-	hasNoGroups := c.OriginObserves && !s.sees("__consumer_offsets")
-	if hasNoGroups || len(c.Topics) == 0 || !slices.ContainsFunc(c.Brokers, hasAnswered) {
-		return nil, nil
+	if !mayHaveGroups || len(c.Topics) == 0 || !slices.ContainsFunc(c.Brokers, hasAnswered) {
+		return s, nil, nil
 	}
-	var err error
-	s.cluster, err = k.queries(c)
-	if err != nil {
-		return nil, err
+	if s.cluster, err = k.queries(c); err != nil {
+		return s, nil, err
 	}
-	groups, err := s.cluster.Groups(ctx)
-	err = errors.Join(err, s.cluster.LoadMembers(ctx, groups))
+	ctx, cancel := context.WithTimeout(ctx, pieceTimeout)
+	defer cancel()
+	groups, err := s.cluster.GroupsOf(ctx, isWanted)
+	return s, groups, err
+}
+
+// examine returns those of the groups that are in trouble.
+func (s *survey) examine(ctx context.Context, groups []*kafkaquery.Group) ([]health.Group, error) {
+	err := s.cluster.LoadMembers(ctx, groups)
 	err = errors.Join(err, s.cluster.LoadLag(ctx, groups, kafkaquery.AllTopics))
 	err = errors.Join(err, s.loadLogs(ctx, groups))
 	// A consumer may have committed, and had those records deleted, between the two reads.
@@ -99,12 +152,12 @@ func (k *Collector) surveyGroups(ctx context.Context, c *health.Cluster) ([]heal
 
 func hasAnswered(b *health.Broker) bool { return b.Contact == health.Answered }
 
-// queries returns a way to query the brokers that have answered. The others cost no second timeout.
+// queries returns a way to query the brokers. Those that have not answered cost no second timeout.
 func (k *Collector) queries(c *health.Cluster) (*kafkaquery.Cluster, error) {
 	md := new(kmsg.MetadataResponse)
 	links := map[meta.NodeID]kmsg.Requestor{}
 	for _, b := range c.Brokers {
-		if hasAnswered(b) {
+		if isUsable(b) {
 			links[b.ID] = k.Brokers.To(b.ID, b.Addr)
 			md.Brokers = append(md.Brokers, kmsg.MetadataResponseBroker{NodeID: int32(b.ID)})
 		}

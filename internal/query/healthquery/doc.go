@@ -6,7 +6,7 @@
 //
 // Nodes are asked in parallel, and every call has a timeout. A healthy broker gets two requests. If there
 // are mirrors, one broker is also asked for their status. The survey of the groups costs more, and
-// consumers.go bounds it.
+// consumers.go bounds it. For its metrics, a node examines only its own share of the brokers and the groups.
 //
 // A collector sees the cluster through one listener. Nodes test only the inter-broker addresses, and to the
 // doctor a broker that lacks the bootstrap server's listener is down. In ZooKeeper mode nothing shows whether

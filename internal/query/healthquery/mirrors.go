@@ -27,7 +27,7 @@ func (k *Collector) observeMirrors(ctx context.Context, c *health.Cluster) {
 func (k *Collector) readMirrors(ctx context.Context, c *health.Cluster, hasStatus bool) *health.Gap {
 	const what = "the mirrors"
 	b := statusBroker(c)
-	if b == nil || b.Contact != health.Answered { // That has a finding or a gap of its own.
+	if b == nil || !isUsable(b) { // That has a finding or a gap of its own.
 		for _, m := range c.Mirrors {
 			m.Unknown = true
 		}

@@ -49,22 +49,20 @@ func ForClient(md *kmsg.MetadataResponse, broker func(id int32) kmsg.Requestor) 
 	return &Cluster{pool: pool, client: routes}, nil
 }
 
-// maxAgeReads bounds the records that one call of ReadAges looks up.
+// maxAgeReads bounds the records that ReadAges looks up in all its calls for one Cluster.
 const maxAgeReads = 1000
 
 // ReadAges fills in the ages that LoadAges has left Unknown, from the records themselves. That works with
 // Apache's brokers too, but needs the right to read the topic. It returns the first reason for a missing age.
 func (c *Cluster) ReadAges(ctx context.Context, groups []*Group) (first error) {
-	reads := 0
 	for _, g := range groups {
 		for i, o := range g.Offsets {
 			if o.Lag <= 0 || o.Age != Unknown {
 				continue
 			}
-			if reads == maxAgeReads {
+			if c.ageReads.Add(1) > maxAgeReads {
 				return fmt.Errorf("one query reads at most %d partitions", maxAgeReads)
 			}
-			reads++
 			age, err := c.readAge(ctx, o)
 			g.Offsets[i].Age = age
 			if first == nil && err != nil {

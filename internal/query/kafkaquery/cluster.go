@@ -13,6 +13,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -61,6 +62,8 @@ type Cluster struct {
 	pool   *Pool
 	user   *authorizer.Session // nil for the node itself
 	client *clientRoutes       // nil inside a node; see ForClient
+
+	ageReads atomic.Int64 // the records that ReadAges has looked up
 
 	mu      sync.Mutex
 	brokers map[meta.NodeID]*link

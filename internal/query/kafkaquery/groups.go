@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/montag"
 )
 
 // The types of groups.
@@ -31,6 +33,7 @@ type Group struct {
 	Name, Type, State string
 	Coordinator       meta.NodeID
 	ProtocolType      string // empty if the group has never had members
+	OffsetCount       int    // as the coordinator's list has it, or Unknown
 
 	Members      []Member // see LoadMembers
 	MembersKnown bool
@@ -64,6 +67,11 @@ func (m *Member) assign(topic string, indexes []int32) {
 
 // Groups lists the groups of all coordinators that answer, by name.
 func (c *Cluster) Groups(ctx context.Context) ([]*Group, error) {
+	return c.GroupsOf(ctx, func(meta.NodeID) bool { return true })
+}
+
+// GroupsOf is Groups for some of the coordinators.
+func (c *Cluster) GroupsOf(ctx context.Context, wanted func(meta.NodeID) bool) ([]*Group, error) {
 	var coordinators []meta.NodeID
 	if offsets := c.Image().Topic("__consumer_offsets"); offsets != nil {
 		for _, p := range offsets.Partitions {
@@ -76,7 +84,12 @@ func (c *Cluster) Groups(ctx context.Context) ([]*Group, error) {
 	var mu sync.Mutex
 	itself := func(id meta.NodeID) meta.NodeID { return id }
 	err := scatter(coordinators, itself, func(id meta.NodeID, _ []meta.NodeID) error {
-		resp, err := kmsg.NewPtrListGroupsRequest().RequestWith(ctx, c.broker(id))
+		if !wanted(id) {
+			return nil
+		}
+		req := kmsg.NewPtrListGroupsRequest()
+		montag.Set(&req.UnknownTags, montag.OffsetCount, nil)
+		resp, err := req.RequestWith(ctx, c.broker(id))
 		if err != nil {
 			return err
 		}
@@ -89,6 +102,7 @@ func (c *Cluster) Groups(ctx context.Context) ([]*Group, error) {
 			kind := cmp.Or(strings.ToLower(g.GroupType), Classic)
 			groups = append(groups, &Group{
 				Name: g.Group, Type: kind, State: g.GroupState, Coordinator: id, ProtocolType: g.ProtocolType,
+				OffsetCount: offsetCountIn(&g.UnknownTags),
 			})
 		}
 		return kerr.FromWire(resp.ErrorCode)
@@ -96,6 +110,14 @@ func (c *Cluster) Groups(ctx context.Context) ([]*Group, error) {
 	slices.SortFunc(groups, func(a, b *Group) int { return strings.Compare(a.Name, b.Name) })
 	// While a group moves, two coordinators may list it.
 	return slices.CompactFunc(groups, func(a, b *Group) bool { return a.Name == b.Name }), err
+}
+
+func offsetCountIn(tags *kmsg.Tags) int {
+	values, _ := montag.Get(tags, montag.OffsetCount)
+	if len(values) == 0 {
+		return Unknown
+	}
+	return int(min(max(values[0], 0), math.MaxInt32))
 }
 
 // WithoutDenied removes the groups that the user may not describe. Groups cannot do so outside a node,
@@ -152,7 +174,7 @@ func (c *Cluster) askCoordinators(groups []*Group, ask func(*groupBatch) error) 
 	coordinator := func(g *Group) meta.NodeID { return g.Coordinator }
 	return scatter(groups, coordinator, func(id meta.NodeID, own []*Group) (first error) {
 		for kind, ofKind := range groupBy(own, func(g *Group) string { return g.Type }) {
-			for chunk := range slices.Chunk(ofKind, groupsPerRequest) {
+			for chunk := range splitBySize(ofKind, PieceOffsets(c.pool.cfg.Memory), groupsPerRequest) {
 				b := &groupBatch{coordinator: c.broker(id), kind: kind, groups: map[string]*Group{}}
 				for _, g := range chunk {
 					b.names, b.groups[g.Name] = append(b.names, g.Name), g

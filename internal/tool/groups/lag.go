@@ -1,9 +1,11 @@
 package groups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strconv"
@@ -65,13 +67,23 @@ func showLag(env *cli.Env, o *opt.Options) error {
 	}
 	// What could be read is shown even if a part fails.
 	groups, listErr := findGroups(ctx, cluster, slices.Concat(o.Positional, o.AllValues("group")))
-	membersErr := cluster.LoadMembers(ctx, groups)
-	lagErr := cluster.LoadLag(ctx, groups, topic)
-	agesErr := cluster.LoadAges(ctx, groups)
-	if err := cluster.ReadAges(ctx, groups); err != nil {
-		fmt.Fprintln(env.Err, "Warning: some of the lag in time is unknown:", err)
+	table := tabwriter.NewWriter(env.Out, 0, 0, 2, ' ', 0)
+	if !env.WantsJSON() {
+		fmt.Fprintln(table, "GROUP\tTOPIC\tLAG\tTIME-LAG\tSTATE")
 	}
-	return errors.Join(listErr, membersErr, lagErr, agesErr, printLag(env, groups))
+	var loadErr, readErr error
+	for piece := range kafkaquery.Pieces(groups, kafkaquery.PieceOffsets(0)) {
+		membersErr := cluster.LoadMembers(ctx, piece)
+		lagErr := cluster.LoadLag(ctx, piece, topic)
+		agesErr := cluster.LoadAges(ctx, piece)
+		loadErr = cmp.Or(loadErr, errors.Join(membersErr, lagErr, agesErr))
+		readErr = cmp.Or(readErr, cluster.ReadAges(ctx, piece))
+		printLag(env, table, piece)
+	}
+	if readErr != nil {
+		fmt.Fprintln(env.Err, "Warning: some of the lag in time is unknown:", readErr)
+	}
+	return errors.Join(listErr, loadErr, table.Flush())
 }
 
 // findGroups returns the named groups, or else all that the user may describe.
@@ -92,11 +104,7 @@ func findGroups(
 	return groups, nil // A coordinator that has failed holds none of these groups.
 }
 
-func printLag(env *cli.Env, groups []*kafkaquery.Group) error {
-	table := tabwriter.NewWriter(env.Out, 0, 0, 2, ' ', 0)
-	if !env.WantsJSON() {
-		fmt.Fprintln(table, "GROUP\tTOPIC\tLAG\tTIME-LAG\tSTATE")
-	}
+func printLag(env *cli.Env, table io.Writer, groups []*kafkaquery.Group) {
 	for _, g := range groups {
 		byTopic := map[string][]kafkaquery.Offset{}
 		for _, o := range g.Offsets {
@@ -119,5 +127,4 @@ func printLag(env *cli.Env, groups []*kafkaquery.Group) error {
 			}
 		}
 	}
-	return table.Flush()
 }

@@ -1,0 +1,108 @@
+package healthquery
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/kalda/kalda/internal/core/health"
+	"github.com/kalda/kalda/internal/core/meta"
+)
+
+// Prometheus scrapes every node, so the nodes divide the work among them. Each examines itself and the next
+// few brokers by id, in a ring, and the groups that it coordinates. Together they cover the cluster, and
+// several of them see each broker from outside.
+
+const (
+	// neighbours is how many other brokers a scrape examines.
+	neighbours = 4
+	// maxSuspects bounds the further brokers that it examines because a neighbour cannot reach them.
+	maxSuspects = 3
+)
+
+// observeBrokers asks the running brokers, or only this node's share of them. It returns those whose groups
+// are this collector's to examine, or nil for all groups.
+func (k *Collector) observeBrokers(ctx context.Context, c *health.Cluster) map[meta.NodeID]bool {
+	led := ledPartitions(c.Topics)
+	observe := func(brokers []*health.Broker) {
+		var calls sync.WaitGroup
+		for _, b := range brokers {
+			calls.Go(func() { k.observeBroker(ctx, b, led[b.ID]) })
+		}
+		calls.Wait()
+	}
+	ring := ringFrom(k.Self, c.Brokers)
+	if !k.OwnShare {
+		observe(ring)
+		return nil
+	}
+	examineShare(k.Self, ring, observe)
+	return coveredCoordinators(k.Self, ring)
+}
+
+// ringFrom returns the brokers that can be called, by id, beginning at self or at the first after it.
+func ringFrom(self meta.NodeID, brokers []*health.Broker) []*health.Broker {
+	var before, after []*health.Broker
+	for _, b := range slices.SortedFunc(slices.Values(brokers), compareIDs) {
+		switch {
+		case b.Fenced || b.Addr == "":
+		case b.ID < self:
+			before = append(before, b)
+		default:
+			after = append(after, b)
+		}
+	}
+	return append(after, before...)
+}
+
+func compareIDs(a, b *health.Broker) int { return int(a.ID) - int(b.ID) }
+
+// examineShare observes this node's part of the ring, and marks the other brokers.
+func examineShare(self meta.NodeID, ring []*health.Broker, observe func([]*health.Broker)) {
+	count := min(len(ring), 1+neighbours)
+	near, far := ring[:count], ring[count:]
+	observe(near)
+	continuesRing := func(b *health.Broker) bool { return b.ID != self && exportsFindings(b) }
+	if !slices.ContainsFunc(near, continuesRing) { // They are down, or Apache's.
+		observe(far)
+		return
+	}
+	// A fault of a broker's own may explain why a neighbour cannot reach it.
+	unreached := map[meta.NodeID]bool{}
+	for _, b := range near {
+		if b.Report == nil {
+			continue
+		}
+		for _, link := range b.Report.BrokenLinks {
+			unreached[link.To] = true
+		}
+	}
+	var suspects []*health.Broker
+	for _, b := range far {
+		if unreached[b.ID] && len(suspects) < maxSuspects {
+			suspects = append(suspects, b)
+		} else {
+			b.Contact = health.LeftToOthers
+		}
+	}
+	observe(suspects)
+}
+
+func exportsFindings(b *health.Broker) bool { return b.Report != nil && b.Report.ExportsFindings }
+
+// coveredCoordinators returns this node, and the brokers after it that do not report on their own groups.
+func coveredCoordinators(self meta.NodeID, ring []*health.Broker) map[meta.NodeID]bool {
+	covered := map[meta.NodeID]bool{}
+	for _, b := range ring {
+		if b.ID != self && exportsFindings(b) {
+			break
+		}
+		covered[b.ID] = true
+	}
+	return covered
+}
+
+// isUsable reports whether a request to a broker is worth its timeout.
+func isUsable(b *health.Broker) bool {
+	return b.Contact == health.Answered || b.Contact == health.LeftToOthers
+}
