@@ -68,7 +68,7 @@ func toListInput(req *kmsg.ListTransactionsRequest) (in *txn.List, unknown []str
 		in.ProducerIDs = req.ProducerIDFilters
 	}
 	if p := req.TransactionalIDPattern; p != nil && *p != "" {
-		re, err := re2.CompileFullMatch(*p)
+		re, err := re2.CompileLimited(*p)
 		if err != nil {
 			return nil, nil, kerr.InvalidRegularExpression
 		}
