@@ -28,12 +28,16 @@ type Core struct {
 	pendingByProducer map[int64]pendingPartitions // by producer id: the offsets of its open transaction
 	image             *meta.Image                 // the newest metadata seen so far; nil if none
 
+	// offsetTopics counts, by topic, the entries of all groups' offsets and pendingOffsets.
+	offsetTopics nameCounts
+
 	tombstoneTimer *timer // retries the tombstones for the offsets of deleted topics
 }
 
 // New returns an empty core. The seed determines the member ids that it generates.
 func New(cfg Config, seed [32]byte) *Core {
 	c := &Core{cfg: cfg, rng: rand.NewChaCha8(seed), pendingByProducer: map[int64]pendingPartitions{}}
+	c.offsetTopics = nameCounts{}
 	if c.cfg.Warn == nil {
 		c.cfg.Warn = func(string, ...any) {}
 	}

@@ -46,6 +46,26 @@ func (g *group) replaceOffset(tp TopicPartition, o *committedOffset) {
 	g.offsets[tp] = o
 }
 
+// storeOffset applies a commit in memory.
+func (c *Core) storeOffset(g *group, tp TopicPartition, o *committedOffset) {
+	before := len(g.offsets)
+	g.replaceOffset(tp, o)
+	if len(g.offsets) > before {
+		c.offsetTopics.add(1, tp.Topic)
+	}
+}
+
+// resetOffset puts back an earlier committed offset of a partition, or removes the offset if o is nil.
+func (c *Core) resetOffset(g *group, tp TopicPartition, o *committedOffset) {
+	before := len(g.offsets)
+	if o == nil {
+		delete(g.offsets, tp)
+	} else {
+		g.offsets[tp] = o
+	}
+	c.offsetTopics.add(len(g.offsets)-before, tp.Topic)
+}
+
 // tombstoneRetryDelay is the time until the tombstones of a deleted topic's offsets are written again, after
 // the log has refused them.
 const tombstoneRetryDelay = time.Second
@@ -191,7 +211,7 @@ func (c *Core) commitOffset(g *group, o *CommitOffset, retention time.Duration) 
 		stored.expireTime = stored.commitTime + retention.Milliseconds()
 		v.Version, v.ExpireTimestamp = 1, stored.expireTime
 	}
-	g.replaceOffset(o.TopicPartition, stored)
+	c.storeOffset(g, o.TopicPartition, stored)
 	k := record.GroupKey{Kind: record.KindOffsetCommit, Group: g.id, Topic: o.Topic, Partition: o.Partition}
 	c.appendRecord(k.Encode(), v.Encode())
 }
@@ -202,7 +222,7 @@ func (c *Core) deleteOffset(g *group, tp TopicPartition) offsetUndo {
 	k := record.GroupKey{Kind: record.KindOffsetCommit, Group: g.id, Topic: tp.Topic, Partition: tp.Partition}
 	c.appendRecord(k.Encode(), nil)
 	u := offsetUndo{tp, g.offsets[tp], c.takePendingOffsets(g, tp)}
-	delete(g.offsets, tp)
+	c.resetOffset(g, tp, nil)
 	return u
 }
 
@@ -217,12 +237,8 @@ type offsetUndo struct {
 // revertOffsets undoes commits and tombstones. If the commits created the group, it removes the group too.
 func (c *Core) revertOffsets(g *group, undo []offsetUndo, created bool) {
 	for _, u := range slices.Backward(undo) {
-		if u := u; u.old != nil {
-			g.offsets[u.TopicPartition] = u.old
-			c.scheduleTombstoneRetry(u.old)
-		} else {
-			delete(g.offsets, u.TopicPartition)
-		}
+		c.resetOffset(g, u.TopicPartition, u.old)
+		c.scheduleTombstoneRetry(u.old)
 		for producer, o := range u.pending {
 			c.setPendingOffset(g, u.TopicPartition, producer, o)
 			c.scheduleTombstoneRetry(o)
@@ -362,21 +378,34 @@ func (g *group) partitionsWhere(match func(TopicPartition) bool) (found []TopicP
 // for a new topic with the same name. Those offsets must stay, and are recognized by their topic id.
 func (c *Core) onTopicsDeleted(in *TopicsDeleted) {
 	names, ids := setOf(in.Topics), setOf(in.IDs)
+	hasOffsets := func(topic string) bool { return c.offsetTopics[topic] > 0 }
+	mustSearch := slices.ContainsFunc(in.Topics, hasOffsets)
 	c.groups.Scan(func(_ string, g *group) bool {
-		for _, tp := range g.partitionsWhere(func(tp TopicPartition) bool { return names[tp.Topic] }) {
-			for _, o := range append(slices.Collect(maps.Values(g.pendingOffsets[tp])), g.offsets[tp]) {
-				if o != nil && (o.topicID == UUID{} || ids[o.topicID]) {
-					o.topicDeleted = true
-				}
-			}
+		if mustSearch {
+			c.deleteTopicOffsets(g, names, ids)
 		}
-		c.deleteOffsets(g, g.partitionsWhere(g.hasOnlyDeletedTopicOffsets))
 		if g.share != nil {
 			c.dropDeletedTopics(g, ids)
 			c.allowBatchSplit()
 		}
 		return true
 	})
+}
+
+// deleteTopicOffsets deletes a group's offsets of the deleted topics with the given names and ids.
+func (c *Core) deleteTopicOffsets(g *group, names map[string]bool, ids map[UUID]bool) {
+	var deletable []TopicPartition
+	for _, tp := range g.partitionsWhere(func(tp TopicPartition) bool { return names[tp.Topic] }) {
+		for _, o := range append(slices.Collect(maps.Values(g.pendingOffsets[tp])), g.offsets[tp]) {
+			if o != nil && (o.topicID == UUID{} || ids[o.topicID]) {
+				o.topicDeleted = true
+			}
+		}
+		if g.hasOnlyDeletedTopicOffsets(tp) {
+			deletable = append(deletable, tp)
+		}
+	}
+	c.deleteOffsets(g, deletable)
 }
 
 // scheduleTombstoneRetry sets the timer that writes the tombstones of deleted topics' offsets again, if o

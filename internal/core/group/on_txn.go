@@ -136,8 +136,9 @@ func (c *Core) removePendingOffset(g *group, tp TopicPartition, producer int64) 
 		delete(c.pendingByProducer, producer)
 	}
 	delete(g.pendingOffsets[tp], producer)
-	if len(g.pendingOffsets[tp]) == 0 {
+	if pending, ok := g.pendingOffsets[tp]; ok && len(pending) == 0 {
 		delete(g.pendingOffsets, tp)
+		c.offsetTopics.add(-1, tp.Topic)
 	}
 }
 
@@ -167,11 +168,7 @@ type endTxnUndo struct {
 
 func (c *Core) revertEndTxn(producer int64, undo []endTxnUndo) {
 	for _, u := range undo {
-		if u.old != nil {
-			u.g.offsets[u.TopicPartition] = u.old
-		} else {
-			delete(u.g.offsets, u.TopicPartition)
-		}
+		c.resetOffset(u.g, u.TopicPartition, u.old)
 		c.setPendingOffset(u.g, u.TopicPartition, producer, u.pending)
 	}
 }

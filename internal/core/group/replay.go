@@ -48,7 +48,7 @@ func (c *Core) replayOffset(k *record.GroupKey, producer int64, value []byte) er
 	c.offsetSequence++
 	if value == nil {
 		if g != nil {
-			delete(g.offsets, tp)
+			c.resetOffset(g, tp, nil)
 			c.takePendingOffsets(g, tp)
 			c.dropIfNoRecords(g)
 		}
@@ -71,7 +71,7 @@ func (c *Core) replayOffset(k *record.GroupKey, producer int64, value []byte) er
 		sequence:    c.offsetSequence,
 	}
 	if producer < 0 {
-		g.replaceOffset(tp, o)
+		c.storeOffset(g, tp, o)
 		return nil
 	}
 	c.setPendingOffset(g, tp, producer, o)
@@ -88,7 +88,7 @@ func (c *Core) ReplayTxnMarker(producer int64, commit bool) {
 		o := g.pendingOffsets[tp][producer]
 		c.removePendingOffset(g, tp, producer)
 		if old := g.offsets[tp]; commit && (old == nil || old.sequence < o.sequence) {
-			g.replaceOffset(tp, o)
+			c.storeOffset(g, tp, o)
 		}
 		// If the committed offset belongs to a deleted topic, its tombstone may have been postponed, because that
 		// tombstone would also have removed the pending offset. It can be written now.
@@ -115,6 +115,7 @@ func (c *Core) setPendingOffset(g *group, tp TopicPartition, producer int64, o *
 	}
 	if g.pendingOffsets[tp] == nil {
 		g.pendingOffsets[tp] = pendingCommits{}
+		c.offsetTopics.add(1, tp.Topic)
 	}
 	c.pendingByProducer[producer][groupPartition{g.id, tp}] = struct{}{}
 	g.pendingOffsets[tp][producer] = o

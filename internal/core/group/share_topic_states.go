@@ -375,8 +375,8 @@ func (c *Core) onShareStateDeleted(in *ShareStateDeleted) Output {
 // the deletion from the metadata, and needs no request.
 func (c *Core) dropDeletedTopics(g *group, deleted map[UUID]bool) {
 	changed := map[UUID]*shareTopicState{}
-	for id := range g.share.topicStates {
-		if deleted[id] {
+	for id := range deleted {
+		if g.share.topicStates[id] != nil {
 			changed[id] = nil
 		}
 	}
