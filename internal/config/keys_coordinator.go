@@ -15,7 +15,7 @@ var coordinatorKeys = []Key{
 		Name: "group.consumer.assignment.interval.ms", Type: Int, Default: "1000", Valid: "0..",
 		Mode: ClusterWide,
 		Doc: "Minimum time between two computations of a consumer group's assignment. " +
-			"If this key is not set, small groups wait less: a quarter of a millisecond for each member.",
+			"If this key is not set, the time follows the group's size: a quarter of a millisecond for each member of a small group, and 20 times the estimated duration of the computation for a group with hundreds of partitions or more.",
 	},
 	{
 		Name: "group.consumer.assignor.offload.enable", Type: Boolean, Default: "true", Mode: ClusterWide,
@@ -116,7 +116,7 @@ var coordinatorKeys = []Key{
 		Name: "group.share.assignment.interval.ms", Type: Int, Default: "1000", Valid: "0..",
 		Mode: ClusterWide,
 		Doc: "Minimum time between two computations of a share group's assignment. " +
-			"If this key is not set, small groups wait less: a quarter of a millisecond for each member.",
+			"If this key is not set, the time follows the group's size: a quarter of a millisecond for each member of a small group, and 20 times the estimated duration of the computation for a group with hundreds of partitions or more.",
 	},
 	{
 		Name: "group.share.assignor.offload.enable", Type: Boolean, Default: "true", Mode: ClusterWide,
@@ -232,7 +232,7 @@ var coordinatorKeys = []Key{
 	{
 		Name: "group.streams.assignment.interval.ms", Type: Int, Default: "1000", Valid: "0..",
 		Mode: ClusterWide,
-		Doc:  "Minimum time between two computations of a streams group's assignment. If this key is not set, small groups wait less: a quarter of a millisecond for each member.",
+		Doc:  "Minimum time between two computations of a streams group's assignment. If this key is not set, the time follows the group's size: a quarter of a millisecond for each member of a small group, and 20 times the estimated duration of the computation for a group with hundreds of partitions or more.",
 	},
 	{
 		Name: "group.streams.assignor.offload.enable", Type: Boolean, Default: "true", Mode: ClusterWide,

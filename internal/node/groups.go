@@ -112,7 +112,7 @@ func groupBounds(c *config.Server, key, minKey, maxKey setting.Millis) group.Bou
 }
 
 // assignmentInterval reads the minimum time between two assignments. Unless the operator has set key, the
-// interval is shorter for small groups.
+// interval follows the group's size.
 func assignmentInterval(c *config.Server, key, minKey, maxKey setting.Millis) group.IntervalBounds {
 	interval := group.IntervalBounds{Bounds: groupBounds(c, key, minKey, maxKey)}
 	if !c.IsSet(key) {

@@ -25,9 +25,11 @@ type consumerGroup struct {
 	regexes         map[string]*resolvedRegex // by regular expression
 	timers          map[string]*memberTimers  // by member id
 
-	// swapMember and swapRegex maintain the following counts. The keys of the four maps are, in order, topic
-	// names, regular expressions, assignor names and protocol names.
-	topicCounts       nameCounts // members that subscribe by name, plus regular expressions that match
+	// subscriptions counts the members that subscribe by name, plus the regular expressions that match.
+	subscriptions topicSubscriptions
+
+	// swapMember maintains the following counts. The keys of the three maps are, in order, regular
+	// expressions, assignor names and protocol names.
 	regexCounts       nameCounts // members that subscribe with a regular expression
 	assignorCounts    nameCounts // members that prefer an assignor
 	protocolCounts    nameCounts // classic members that support a protocol
@@ -70,9 +72,14 @@ type classicMetadata struct {
 
 // resolvedRegex holds the topics that a subscribed regular expression matches.
 type resolvedRegex struct {
-	topics      []string
-	imageOffset int64 // offset of the metadata image that it was last resolved with
-	resolvedAt  int64 // in ms
+	topics      []string // those that the subscriber may describe, sorted
+	imageOffset int64    // offset of the metadata image that it was last resolved with
+	resolvedAt  int64    // in ms
+
+	// matches are all topics of matchedImage that the expression matches, sorted. They are not stored, so both
+	// fields are nil after a load.
+	matches      []string
+	matchedImage *meta.Image
 }
 
 // memberTimers are the timers of a consumer group member. Each removes the member when it fires.
@@ -87,8 +94,7 @@ func newConsumerGroup() *consumerGroup {
 	return &consumerGroup{
 		epoch: 1, assignmentEpoch: 1, staticMembers: map[string]string{}, target: map[string]partitionSet{},
 		owners: map[Partition]string{}, regexes: map[string]*resolvedRegex{}, timers: map[string]*memberTimers{},
-		topicCounts: nameCounts{}, regexCounts: nameCounts{}, assignorCounts: nameCounts{},
-		protocolCounts: nameCounts{},
+		regexCounts: nameCounts{}, assignorCounts: nameCounts{}, protocolCounts: nameCounts{},
 	}
 }
 
@@ -105,7 +111,7 @@ func (s *consumerGroup) staticMember(id string) *consumerMember { return s.membe
 // returns the previous member.
 func (s *consumerGroup) swapMember(id string, m *consumerMember) (old *consumerMember) {
 	old = s.member(id)
-	s.topicCounts.replace(old.namedTopics(), m.namedTopics())
+	s.subscriptions.replace(old.namedTopics(), m.namedTopics())
 	if old != nil {
 		s.members.Delete(id)
 		s.clearOwner(old, old.assigned)
@@ -158,14 +164,12 @@ func (s *consumerGroup) updateMemberCounts(m *consumerMember, delta int) {
 // nil. It returns the previous entry.
 func (s *consumerGroup) swapRegex(re string, r *resolvedRegex) (old *resolvedRegex) {
 	old = s.regexes[re]
-	if old != nil {
-		delete(s.regexes, re)
-		s.topicCounts.add(-1, old.topics...)
-	}
+	before := s.regexTopics(re)
+	delete(s.regexes, re)
 	if r != nil {
 		s.regexes[re] = r
-		s.topicCounts.add(1, r.topics...)
 	}
+	s.subscriptions.replace(before, s.regexTopics(re))
 	return old
 }
 
@@ -200,21 +204,23 @@ func (s *consumerGroup) state() string {
 	return name
 }
 
-// topicsOf returns the topics that m subscribes to by name or by regular expression, sorted.
-func (s *consumerGroup) topicsOf(m *consumerMember) []string {
-	r := s.regexes[m.regex]
-	if m.regex == "" || r == nil || len(r.topics) == 0 {
-		return m.topics
+// regexTopics returns the topics of a regular expression, sorted, or nil if it is not resolved.
+func (s *consumerGroup) regexTopics(re string) []string {
+	if r := s.regexes[re]; r != nil {
+		return r.topics
 	}
-	all := append(slices.Clone(m.topics), r.topics...)
-	slices.Sort(all)
-	return slices.Compact(all)
+	return nil
+}
+
+func containsSorted(names []string, name string) bool {
+	_, found := slices.BinarySearch(names, name)
+	return found
 }
 
 // subscribedTopics returns the topics that any member subscribes to, sorted.
-func (s *consumerGroup) subscribedTopics() []string { return s.topicCounts.sortedNames() }
+func (s *consumerGroup) subscribedTopics() []string { return s.subscriptions.sortedNames() }
 
-func (s *consumerGroup) isSubscribedTo(topic string) bool { return s.topicCounts[topic] > 0 }
+func (s *consumerGroup) isSubscribedTo(topic string) bool { return s.subscriptions.counts[topic] > 0 }
 
 // hasNoRecords reports whether the log has no record of the consumer group.
 func (s *consumerGroup) hasNoRecords() bool {

@@ -2,6 +2,7 @@ package group
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"strconv"
 	"time"
@@ -39,21 +40,6 @@ func (c *Core) dynamicSetting(id, key string, b *Bounds) (time.Duration, bool) {
 		}
 	}
 	return 0, false
-}
-
-// isAssignmentDue reports whether a group's assignment interval has passed since assignedAt, the time of its
-// last target assignment. id is the group id, and key is the config key of the interval. If assignedAt is in
-// the future, because the previous coordinator's clock was ahead, the assignment is due too.
-func (c *Core) isAssignmentDue(id, key string, limits *IntervalBounds, members int, assignedAt int64) bool {
-	interval, isDynamic := c.dynamicSetting(id, key, &limits.Bounds)
-	if !isDynamic {
-		interval = limits.Default
-		if limits.PerMember > 0 {
-			interval = min(interval, time.Duration(members)*limits.PerMember)
-		}
-	}
-	since := c.nowMillis() - assignedAt
-	return since < 0 || since >= interval.Milliseconds()
 }
 
 // updateAndReconcile applies a heartbeat that has passed all checks, and returns the resulting member. old is
@@ -103,14 +89,14 @@ func (c *Core) reconcile(g *group, old, updated *consumerMember, r *reconciler) 
 	s := g.consumer
 	r.target, r.targetEpoch = s.target[updated.id], s.assignmentEpoch
 	r.isOwnedByOther = func(p Partition) bool { return s.isOwnedByOther(updated, p) }
-	topics := s.topicsOf(updated)
+	matched := s.regexTopics(updated.regex)
 	var lastTopic UUID // Partitions are sorted by topic, so caching one lookup is enough.
 	subscribed := false
 	r.isSubscribedTo = func(id UUID) bool {
 		if id != lastTopic {
 			name, ok := topicName(c.image, id)
-			_, found := slices.BinarySearch(topics, name)
-			lastTopic, subscribed = id, ok && found
+			lastTopic = id
+			subscribed = ok && (containsSorted(updated.topics, name) || containsSorted(matched, name))
 		}
 		return subscribed
 	}
@@ -144,7 +130,7 @@ func (c *Core) bumpConsumerEpoch(g *group, cause rebalanceCause) {
 	s := g.consumer
 	hash := s.metadataHash
 	if c.image != nil {
-		hash = metadataHash(c.image, s.subscribedTopics())
+		hash = s.subscriptions.summarize(c.image).hash
 	}
 	c.setConsumerEpochs(s, s.epoch+1, s.assignmentEpoch, hash, s.assignedAt)
 	c.reportRebalance(g, "consumer", s.epoch, s.members.Len(), cause)
@@ -159,7 +145,7 @@ func (c *Core) bumpEpochIfTopicsChanged(g *group) {
 		return
 	}
 	s.hashedImage = c.image
-	if metadataHash(c.image, s.subscribedTopics()) != s.metadataHash {
+	if s.subscriptions.summarize(c.image).hash != s.metadataHash {
 		c.bumpConsumerEpoch(g, rebalanceCause{reason: causeTopics})
 	}
 }
@@ -172,7 +158,8 @@ func (c *Core) assignConsumersIfDue(g *group) {
 		return
 	}
 	const key = "consumer.assignment.interval.ms"
-	if !c.isAssignmentDue(g.id, key, &c.cfg.ConsumerAssignmentInterval, s.members.Len(), s.assignedAt) {
+	interval := c.assignmentInterval(g.id, key, &c.cfg.ConsumerAssignmentInterval, s.assignmentSize(c.image))
+	if !c.isAssignmentDue(s.assignedAt, interval) {
 		return
 	}
 	spec, ids := s.buildAssignmentSpec(c.image)
@@ -184,6 +171,18 @@ func (c *Core) assignConsumersIfDue(g *group) {
 	}
 	c.setConsumerEpochs(s, s.epoch, s.epoch, s.metadataHash, c.nowMillis())
 	c.writeAssignmentEpoch(g)
+}
+
+func (s *consumerGroup) assignmentSize(img *meta.Image) assignmentSize {
+	size := assignmentSize{
+		members:       s.members.Len(),
+		partitions:    s.subscriptions.summarize(img).partitions,
+		subscriptions: s.subscriptions.total,
+	}
+	for re, r := range s.regexes {
+		size.subscriptions += (s.regexCounts[re] - 1) * len(r.topics) // The total counts each expression once.
+	}
+	return size
 }
 
 func (c *Core) setConsumerTarget(g *group, id string, ps partitionSet) {
@@ -216,18 +215,36 @@ func (s *consumerGroup) buildAssignmentSpec(img *meta.Image) (*assignmentSpec, [
 		topicIndex[t.Name] = i
 		spec.topics = append(spec.topics, topicSpec{UUID(t.ID), int32(len(t.Partitions))})
 	}
+	// Members with the same subscription share one list of indexes.
+	type indexedSubscription struct {
+		names   []string
+		indexes []int
+	}
+	lastByRegex := map[string]*indexedSubscription{}
 	var ids []string
 	for _, m := range s.allMembers() {
-		a := memberSpec{id: m.id, instance: m.instance, previous: s.target[m.id]}
-		for _, name := range s.topicsOf(m) {
-			if i, ok := topicIndex[name]; ok {
-				a.topics = append(a.topics, i)
-			}
+		last := lastByRegex[m.regex]
+		if last == nil || !slices.Equal(last.names, m.topics) {
+			last = &indexedSubscription{m.topics, sortedIndexes(topicIndex, m.topics, s.regexTopics(m.regex))}
+			lastByRegex[m.regex] = last
 		}
-		slices.Sort(a.topics)
+		a := memberSpec{id: m.id, instance: m.instance, topics: last.indexes, previous: s.target[m.id]}
 		spec.members, ids = append(spec.members, a), append(ids, m.id)
 	}
 	return spec, ids
+}
+
+// sortedIndexes returns the indexes of those topics in the lists that have one, without duplicates.
+func sortedIndexes(topicIndex map[string]int, lists ...[]string) (indexes []int) {
+	for _, names := range lists {
+		for _, name := range names {
+			if i, ok := topicIndex[name]; ok {
+				indexes = append(indexes, i)
+			}
+		}
+	}
+	slices.Sort(indexes)
+	return slices.Compact(indexes)
 }
 
 // resolveRegex matches a member's regular expression against the topics, if the expression is new or a
@@ -239,8 +256,10 @@ func (c *Core) resolveRegex(g *group, re string, mayDescribe func(string) bool) 
 		return false
 	}
 	r := &resolvedRegex{
-		topics: matchingTopics(c.image, re, mayDescribe), imageOffset: c.image.Offset, resolvedAt: c.nowMillis(),
+		matches: matchingTopics(c.image, re, old), matchedImage: c.image,
+		imageOffset: c.image.Offset, resolvedAt: c.nowMillis(),
 	}
+	r.topics = describableTopics(r.matches, mayDescribe)
 	if old != nil && slices.Equal(r.topics, old.topics) {
 		// Only the time and the image offset have changed. No record is written for that. The only consequence is
 		// that the next coordinator sees the older time, and refreshes the expression sooner.
@@ -261,17 +280,44 @@ func (c *Core) isRegexRefreshDue(r *resolvedRegex) bool {
 // one is caused by a change of the metadata.
 const minRegexRefreshInterval = 10 * time.Second
 
-func matchingTopics(img *meta.Image, re string, mayDescribe func(string) bool) (names []string) {
-	compiled, err := re2.CompileFullMatch(re)
-	if err != nil {
-		return nil // Another coordinator stored an expression that is invalid here. It matches nothing.
-	}
+// matchingTopics returns the names of the topics in img that re matches, sorted. previous is the last result
+// for re, or nil. Only names that are new since then are matched, and re is compiled only if there is one.
+//
+// The size of re is not limited here. A heartbeat cannot bring an expression that is too large, but the log
+// may have one from another coordinator, and its members must keep their topics.
+func matchingTopics(img *meta.Image, re string, previous *resolvedRegex) (names []string) {
+	var compiled *regexp.Regexp
 	for t := range img.Topics() {
-		if compiled.MatchString(t.Name) && (mayDescribe == nil || mayDescribe(t.Name)) {
+		if previous != nil && topicByName(previous.matchedImage, t.Name) != nil {
+			if containsSorted(previous.matches, t.Name) {
+				names = append(names, t.Name)
+			}
+			continue
+		}
+		if compiled == nil {
+			var err error
+			compiled, err = re2.CompileFullMatch(re)
+			if err != nil {
+				return nil // Another coordinator stored an expression that is invalid here. It matches nothing.
+			}
+		}
+		if compiled.MatchString(t.Name) {
 			names = append(names, t.Name)
 		}
 	}
 	return names
+}
+
+// describableTopics returns the names that mayDescribe allows. If it allows all, the result is names itself.
+func describableTopics(names []string, mayDescribe func(string) bool) []string {
+	if mayDescribe == nil {
+		return names
+	}
+	allowed := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !mayDescribe(name) })
+	if len(allowed) == len(names) {
+		return names
+	}
+	return allowed
 }
 
 // setResolvedRegex stores and records the topics that an expression matches. A nil r deletes the expression.

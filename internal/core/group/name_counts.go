@@ -20,14 +20,6 @@ func (c nameCounts) add(delta int, names ...string) {
 	}
 }
 
-// replace removes one count from each name in before and adds one to each name in after.
-func (c nameCounts) replace(before, after []string) {
-	if !slices.Equal(before, after) {
-		c.add(-1, before...)
-		c.add(1, after...)
-	}
-}
-
 // addProtocols changes the count of each of a member's protocols by delta. A protocol that is listed twice
 // counts once.
 func (c nameCounts) addProtocols(delta int, protocols []Protocol) {

@@ -85,14 +85,18 @@ func (c *Core) checkConsumerHeartbeat(in *ConsumerHeartbeat) *refusal {
 	return nil
 }
 
-// checkRegex refuses an invalid regular expression. As in Apache Kafka, this is the last check of a
-// heartbeat. It must be called before the heartbeat changes the group.
-func (in *ConsumerHeartbeat) checkRegex() *refusal {
-	if in.Regex != nil && *in.Regex != "" {
-		if _, err := re2.CompileFullMatch(*in.Regex); err != nil {
-			return refuse(kerr.InvalidRegularExpression,
-				"SubscribedTopicRegex `%s` is not a valid regular expression: %s.", *in.Regex, err)
-		}
+// checkRegex refuses a regular expression that is invalid or too large. As in Apache Kafka, this is the last
+// check of a heartbeat, and an expression that a member already uses is not checked again. inUse holds those
+// expressions. checkRegex must be called before the heartbeat changes the group.
+func (in *ConsumerHeartbeat) checkRegex(inUse nameCounts) *refusal {
+	re := nullable.ValueOr(in.Regex, "")
+	if re == "" || inUse[re] > 0 {
+		return nil
+	}
+	if _, err := re2.CompileLimited(re); err != nil {
+		// The message must fit into a string of the protocol.
+		return refuse(kerr.InvalidRegularExpression,
+			"SubscribedTopicRegex `%.2000s` is not a valid regular expression: %s.", re, err)
 	}
 	return nil
 }
@@ -152,7 +156,7 @@ func (c *Core) createConsumerGroup(g *group, in *ConsumerHeartbeat) (*group, *re
 		members, refused = c.planUpgrade(g, in)
 	}
 	if refused == nil {
-		refused = in.checkRegex()
+		refused = in.checkRegex(nil)
 	}
 	switch {
 	case refused != nil:
@@ -190,13 +194,13 @@ func (c *Core) findOrCreateConsumerMember(
 		if in.Epoch != 0 {
 			return nil, nil, refuse(kerr.UnknownMemberID, "Member %s is not a member of group %s.", in.Member, g.id)
 		}
-		return nil, &consumerMember{id: in.Member, instance: in.Instance}, in.checkRegex()
+		return nil, &consumerMember{id: in.Member, instance: in.Instance}, in.checkRegex(s.regexCounts)
 	}
 	// A static member that switches from the classic protocol starts again from epoch 0, even under its old
 	// member id.
 	replacesStatic := m.id != in.Member || in.Epoch == 0 && m.classic != nil &&
 		in.Instance != nil && equalOptional(m.instance, in.Instance)
-	refused = cmp.Or(checkMemberEpoch(m, in), in.checkRegex())
+	refused = cmp.Or(checkMemberEpoch(m, in), in.checkRegex(s.regexCounts))
 	if refused == nil && replacesStatic {
 		m = c.replaceStaticConsumer(g, m, in.Member)
 	}

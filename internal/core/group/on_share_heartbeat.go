@@ -193,7 +193,7 @@ func (c *Core) shareTopicsChanged(s *shareGroup) bool {
 		return false
 	}
 	s.hashedImage = c.image
-	return metadataHash(c.image, s.subscribedTopics()) != s.metadataHash
+	return s.subscriptions.summarize(c.image).hash != s.metadataHash
 }
 
 // subscribedPartitions returns those of ps whose topics exist and are in the member's subscription.

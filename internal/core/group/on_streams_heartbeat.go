@@ -256,8 +256,9 @@ func (c *Core) assignTasksIfDue(g *group, standbys int) (delayingSetting string)
 		return "initial rebalance delay"
 	case s.assignmentMetadata.Epoch >= s.metadata.Epoch:
 		return ""
-	case !c.isAssignmentDue(g.id, key, &c.cfg.Streams.AssignmentInterval, s.members.Len(),
-		s.assignmentMetadata.Timestamp):
+	}
+	interval := c.assignmentInterval(g.id, key, &c.cfg.Streams.AssignmentInterval, s.assignmentSize(standbys))
+	if !c.isAssignmentDue(s.assignmentMetadata.Timestamp, interval) {
 		return "assignment interval"
 	}
 	members := slices.Collect(s.members.Values())
@@ -274,6 +275,18 @@ func (c *Core) assignTasksIfDue(g *group, standbys int) (delayingSetting string)
 	}
 	c.markStreamsTargetComputed(g, c.nowMillis())
 	return ""
+}
+
+// assignmentSize assumes that every task has standbys.
+func (s *streamsGroup) assignmentSize(standbys int) assignmentSize {
+	members := s.members.Len()
+	copies := min(1+standbys, members)
+	size := assignmentSize{members: members}
+	for _, tasks := range s.layout.TaskCounts {
+		size.partitions += copies * int(tasks)
+	}
+	size.subscriptions = members * size.partitions // Any member may get any task.
+	return size
 }
 
 // statuses returns the conditions that a heartbeat reply reports to m. delayingSetting is the result of

@@ -181,6 +181,7 @@ func (p *command) instance() *string {
 }
 
 func (w *harness) runLine(t *testing.T, line string) {
+	defer w.checkOffsetTopics(t, line)
 	failing := false
 	if rest, ok := strings.CutPrefix(line, "fail "); ok {
 		line, failing = rest, true

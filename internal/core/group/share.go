@@ -29,7 +29,7 @@ type shareGroup struct {
 	initRequestedAt map[UUID]time.Time        // when a topic's initialization was last requested
 	verifiedAt      time.Time                 // see requestVerification
 	hashedImage     *meta.Image               // the newest image that metadataHash was checked against
-	topicCounts     nameCounts                // members that subscribe to a topic
+	subscriptions   topicSubscriptions        // members that subscribe to a topic
 	version         int                       // incremented when subscriptions, target or topicStates change
 
 	// allAssignedVersion is the state in which hasUnassignedPartitions last found every initialized partition
@@ -58,7 +58,7 @@ func newShareGroup() *shareGroup {
 	// A new group starts in epoch 1. As in Apache Kafka, no record is written until the group first changes.
 	return &shareGroup{
 		epoch: 1, assignmentEpoch: 1, target: map[string]partitionSet{}, sessions: map[string]*timer{},
-		initRequestedAt: map[UUID]time.Time{}, topicCounts: nameCounts{}, version: 1,
+		initRequestedAt: map[UUID]time.Time{}, version: 1,
 	}
 }
 
@@ -75,7 +75,7 @@ func (s *shareGroup) state() string {
 }
 
 // subscribedTopics returns the topics that any member subscribes to, sorted.
-func (s *shareGroup) subscribedTopics() []string { return s.topicCounts.sortedNames() }
+func (s *shareGroup) subscribedTopics() []string { return s.subscriptions.sortedNames() }
 
 // swapMember stores m under id, or removes that member if m is nil. It returns the previous member.
 func (s *shareGroup) swapMember(id string, m *shareMember) (old *shareMember) {
@@ -89,7 +89,7 @@ func (s *shareGroup) swapMember(id string, m *shareMember) (old *shareMember) {
 		after = m.topics
 	}
 	if old == nil || m == nil || !slices.Equal(before, after) {
-		s.topicCounts.replace(before, after)
+		s.subscriptions.replace(before, after)
 		s.version++
 	}
 	return old
@@ -176,7 +176,7 @@ func (c *Core) bumpShareEpoch(g *group, cause rebalanceCause) {
 	s := g.share
 	hash := s.metadataHash
 	if c.image != nil {
-		hash = metadataHash(c.image, s.subscribedTopics())
+		hash = s.subscriptions.summarize(c.image).hash
 	}
 	c.setShareEpochs(s, s.epoch+1, s.assignmentEpoch, hash, s.assignedAt)
 	c.reportRebalance(g, "share", s.epoch, s.members.Len(), cause)
@@ -193,7 +193,12 @@ func (c *Core) assignShareMembersIfDue(g *group) {
 		return
 	}
 	const key = "share.assignment.interval.ms"
-	if !c.isAssignmentDue(g.id, key, &c.cfg.ShareAssignmentInterval, s.members.Len(), s.assignedAt) {
+	interval := c.assignmentInterval(g.id, key, &c.cfg.ShareAssignmentInterval, assignmentSize{
+		members:       s.members.Len(),
+		partitions:    s.subscriptions.summarize(c.image).partitions,
+		subscriptions: s.subscriptions.total,
+	})
+	if !c.isAssignmentDue(s.assignedAt, interval) {
 		return
 	}
 	next := s.computeTarget(c.image)

@@ -58,10 +58,11 @@ type Bounds struct{ Default, Min, Max time.Duration }
 type IntervalBounds struct {
 	Bounds
 
-	// PerMember, unless it is 0, caps the default interval at PerMember times the number of members. The
-	// interval exists so that many joining members do not each cause a new assignment. In a small group an
-	// assignment is cheap to compute, so a new member can get its partitions at once instead of with its next
-	// heartbeat.
+	// PerMember, unless it is 0, makes the default interval follow the size of the group. It is then PerMember
+	// times the number of members, up to Default, or a multiple of the assignment's estimated cost, up to Max,
+	// whichever is longer. The interval exists so that many joining members do not each cause a new assignment.
+	// In a small group an assignment is cheap to compute, so a new member can get its partitions at once instead
+	// of with its next heartbeat.
 	PerMember time.Duration
 }
 
