@@ -9,6 +9,9 @@ const (
 	costPerPartition    = 2 * time.Microsecond
 	costPerSubscription = 50 * time.Nanosecond
 
+	// costPerMixedSubscription applies if the members' subscriptions differ, which takes many rounds to balance.
+	costPerMixedSubscription = 300 * time.Nanosecond
+
 	// negligibleCost is the cost below which an assignment is about as cheap as the request that causes it.
 	negligibleCost = time.Millisecond
 
@@ -22,11 +25,16 @@ type assignmentSize struct {
 	members       int
 	partitions    int // in a streams group, the active and standby tasks
 	subscriptions int // the pairs of a member and a topic, or a task, that it may get
+	topics        int // the distinct subscribed topics; 0 in a streams group
 }
 
 // cost estimates how long the computation takes. It returns 0 for a small group.
 func (s assignmentSize) cost() time.Duration {
-	cost := time.Duration(s.partitions)*costPerPartition + time.Duration(s.subscriptions)*costPerSubscription
+	perSubscription := costPerSubscription
+	if s.subscriptions < s.members*s.topics {
+		perSubscription = costPerMixedSubscription
+	}
+	cost := time.Duration(s.partitions)*costPerPartition + time.Duration(s.subscriptions)*perSubscription
 	if cost < negligibleCost {
 		return 0
 	}

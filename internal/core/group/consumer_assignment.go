@@ -178,6 +178,7 @@ func (s *consumerGroup) assignmentSize(img *meta.Image) assignmentSize {
 		members:       s.members.Len(),
 		partitions:    s.subscriptions.summarize(img).partitions,
 		subscriptions: s.subscriptions.total,
+		topics:        len(s.subscriptions.counts),
 	}
 	for re, r := range s.regexes {
 		size.subscriptions += (s.regexCounts[re] - 1) * len(r.topics) // The total counts each expression once.

@@ -122,13 +122,14 @@ func TestAssignmentInterval(t *testing.T) {
 		size                  assignmentSize
 		want                  time.Duration
 	}{
-		{time.Second, ms / 4, assignmentSize{8, 100, 8}, 2 * ms},
-		{time.Second, ms / 4, assignmentSize{8000, 100, 8000}, time.Second},
-		{time.Second, ms / 4, assignmentSize{200, 5000, 1_000_000}, 1260 * ms},
-		{time.Second, ms / 4, assignmentSize{2, 1_000_000, 0}, 17 * time.Second},
-		{50 * ms, 0, assignmentSize{8, 100, 8}, 50 * ms},
-		{50 * ms, 0, assignmentSize{200, 5000, 1_000_000}, 110 * ms},
-		{0, 0, assignmentSize{200, 5000, 1_000_000}, 0},
+		{time.Second, ms / 4, assignmentSize{8, 100, 8, 1}, 2 * ms},
+		{time.Second, ms / 4, assignmentSize{8000, 100, 8000, 1}, time.Second},
+		{time.Second, ms / 4, assignmentSize{200, 5000, 1_000_000, 5000}, 1260 * ms},
+		{time.Second, ms / 4, assignmentSize{201, 5000, 1_000_000, 5000}, 6510 * ms},
+		{time.Second, ms / 4, assignmentSize{2, 1_000_000, 2, 1}, 17*time.Second + 100},
+		{50 * ms, 0, assignmentSize{8, 100, 8, 1}, 50 * ms},
+		{50 * ms, 0, assignmentSize{200, 5000, 1_000_000, 5000}, 110 * ms},
+		{0, 0, assignmentSize{200, 5000, 1_000_000, 5000}, 0},
 	} {
 		limits := IntervalBounds{Bounds{c.configured, 0, 15 * time.Second}, c.perMember}
 		if got := New(Defaults(), [32]byte{}).assignmentInterval("g", "", &limits, c.size); got != c.want {

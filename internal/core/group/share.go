@@ -197,6 +197,7 @@ func (c *Core) assignShareMembersIfDue(g *group) {
 		members:       s.members.Len(),
 		partitions:    s.subscriptions.summarize(c.image).partitions,
 		subscriptions: s.subscriptions.total,
+		topics:        len(s.subscriptions.counts),
 	})
 	if !c.isAssignmentDue(s.assignedAt, interval) {
 		return
