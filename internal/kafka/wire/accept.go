@@ -104,7 +104,7 @@ func (s *Server) waitForConnectionSlot(l *listener, p priority) bool {
 		}
 		if !waited {
 			s.cfg.Metrics.ConnectionWaits.Inc()
-			s.limitedLog.Warn("new connections wait: max.connections or the limit on open files is reached",
+			s.limitedLog.Warn("new connections wait: max.connections or the limit on open files is reached, or kalda.memory.limit allows no more",
 				"listener", l.Name, "onListener", s.connsPerListener[l.Name], "onNode", len(s.conns))
 		}
 		s.slotsChanged.Wait()
