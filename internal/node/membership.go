@@ -136,7 +136,7 @@ func (n *kraftNode) controllerTable() *wire.Table {
 func (n *kraftNode) controllerDescriber() *broker.Describer {
 	return &broker.Describer{
 		NodeID: meta.NodeID(n.cfg.NodeID), Node: n.cfg, Logs: n.logs, Image: n.ctl.Image,
-		Authorizer: n.authorizer, Tokens: tokenRules(n.cfg),
+		Authorizer: n.authorizer, Tokens: tokenRules(n.cfg), Memory: n.memory,
 	}
 }
 

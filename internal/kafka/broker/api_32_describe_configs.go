@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 
@@ -19,25 +20,29 @@ import (
 func (d *Describer) serveDescribeConfigs(r *wire.Request, req *kmsg.DescribeConfigsRequest) {
 	img, client := d.Image(), d.Authorizer.SessionFor(r)
 	resp := kmsg.NewPtrDescribeConfigsResponse()
+	described := newDescriptions(req, img, d.Memory)
 	for i := range req.Resources {
 		q := &req.Resources[i]
 		out := kmsg.NewDescribeConfigsResponseResource()
 		out.ResourceType, out.ResourceName = q.ResourceType, q.ResourceName
 		entries, code, text := d.describeResource(client, img, q)
+		if code == kerr.None {
+			var fits bool
+			if out.Configs, fits = described.rowsOf(q, entries); !fits {
+				code, text = kerr.InvalidRequest, descriptionsTooLarge
+			}
+		}
 		out.ErrorCode = int16(code)
 		out.ErrorMessage = &text // Apache Kafka sends an empty message, not null, on success.
-		if code == kerr.None {
-			out.Configs = configEntries(entries, q.ConfigNames, req)
-		}
 		resp.Resources = append(resp.Resources, out)
 	}
 	r.Reply(resp)
 }
 
-// describeResource returns the configs of one resource, or an error code and message.
+// describeResource returns a function that lists the configs of one resource, or an error code and message.
 func (d *Describer) describeResource(
 	client authorizer.Session, img *meta.Image, q *kmsg.DescribeConfigsRequestResource,
-) ([]config.Entry, kerr.Code, string) {
+) (func() []config.Entry, kerr.Code, string) {
 	node, name := d.Node, q.ResourceName
 	resource := meta.ConfigResource{Kind: meta.ConfigKind(q.ResourceType), Name: name}
 	if code := client.AuthorizeForAPI(resource.ACLResource()); code != kerr.None {
@@ -52,15 +57,16 @@ func (d *Describer) describeResource(
 		if img.Topic(name) == nil {
 			return nil, kerr.UnknownTopicOrPartition, ""
 		}
-		return node.DescribeTopic(img.Config(meta.ConfigTopic, name), dyn), kerr.None, ""
+		overrides := img.Config(meta.ConfigTopic, name)
+		return func() []config.Entry { return node.DescribeTopic(overrides, dyn) }, kerr.None, ""
 	case config.ResourceBroker:
 		if name == "" {
-			return node.DescribeDefaultBroker(dyn), kerr.None, ""
+			return func() []config.Entry { return node.DescribeDefaultBroker(dyn) }, kerr.None, ""
 		}
 		if text := checkNodeID(d.NodeID, name, "or empty string, "); text != "" {
 			return nil, kerr.InvalidRequest, text
 		}
-		return node.DescribeBroker(dyn, q.ConfigNames...), kerr.None, ""
+		return func() []config.Entry { return node.DescribeBroker(dyn, q.ConfigNames...) }, kerr.None, ""
 	case config.ResourceBrokerLogger:
 		if name == "" {
 			return nil, kerr.InvalidRequest, "Broker id must not be empty"
@@ -68,17 +74,19 @@ func (d *Describer) describeResource(
 		if text := checkNodeID(d.NodeID, name, ""); text != "" {
 			return nil, kerr.InvalidRequest, text
 		}
-		return dynconfig.Loggers{NodeID: d.NodeID, Logs: d.Logs}.Describe(), kerr.None, ""
+		return dynconfig.Loggers{NodeID: d.NodeID, Logs: d.Logs}.Describe, kerr.None, ""
 	case config.ResourceClientMetrics:
 		if name == "" {
 			return nil, kerr.InvalidRequest, "Client metrics subscription name must not be empty"
 		}
-		return node.DescribeClientMetrics(img.Config(meta.ConfigClientMetrics, name)), kerr.None, ""
+		overrides := img.Config(meta.ConfigClientMetrics, name)
+		return func() []config.Entry { return node.DescribeClientMetrics(overrides) }, kerr.None, ""
 	case config.ResourceGroup:
 		if name == "" {
 			return nil, kerr.InvalidRequest, "Group name must not be empty"
 		}
-		return node.DescribeGroup(img.Config(meta.ConfigGroup, name), dyn), kerr.None, ""
+		overrides := img.Config(meta.ConfigGroup, name)
+		return func() []config.Entry { return node.DescribeGroup(overrides, dyn) }, kerr.None, ""
 	}
 	return nil, kerr.InvalidRequest, "Unsupported resource type: " + strconv.Itoa(int(q.ResourceType))
 }
@@ -99,7 +107,7 @@ func checkNodeID(self meta.NodeID, name, alternative string) string {
 func configEntries(
 	entries []config.Entry, names []string, req *kmsg.DescribeConfigsRequest,
 ) []kmsg.DescribeConfigsResponseResourceConfig {
-	rows := make([]kmsg.DescribeConfigsResponseResourceConfig, 0, len(entries))
+	rows := make([]kmsg.DescribeConfigsResponseResourceConfig, 0, min(len(entries), cmp.Or(len(names), len(entries))))
 	for i := range entries {
 		e := &entries[i]
 		if len(names) > 0 && !slices.Contains(names, e.Key.Name) {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/core/memory"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/wire"
@@ -19,12 +20,14 @@ type Describer struct {
 	Image      func() *meta.Image
 	Authorizer *authorizer.Authorizer
 	Tokens     meta.TokenRules
+	Memory     memory.Limit
 }
 
 func (b *Broker) describer() *Describer {
 	c := &b.cfg
 	return &Describer{
 		NodeID: c.NodeID, Node: c.Node, Logs: c.Logs, Image: b.Image, Authorizer: c.Authorizer, Tokens: c.Tokens,
+		Memory: c.Memory,
 	}
 }
 
