@@ -73,7 +73,7 @@ func (c *catalog) newest() backupfile.ID {
 
 // manifest reads a backup's manifest. If the fault is the backup's, the error satisfies isUnusable.
 func (c *catalog) manifest(ctx context.Context, id backupfile.ID) (m *backupfile.Manifest, err error) {
-	if !slices.Contains(c.ids, id) {
+	if _, listed := slices.BinarySearch(c.ids, id); !listed {
 		return nil, fmt.Errorf("there is no backup %q at this URL; `kalda backup list` shows the ids", id)
 	}
 	m, err = c.readManifest(ctx, id)

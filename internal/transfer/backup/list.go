@@ -11,22 +11,21 @@ import (
 
 // Inventory finds the lost packs of listed backups. Only Verify finds damage inside a pack.
 type Inventory struct {
-	packs   packList
 	indexes *survey
 }
 
 // NewInventory returns an Inventory, which is fastest if it is asked about backups in their order.
-func (r *Repository) NewInventory() *Inventory { return &Inventory{indexes: r.newSurvey(noChunks)} }
+func (r *Repository) NewInventory() *Inventory {
+	return &Inventory{indexes: r.newPackListing().newSurvey(noChunks)}
+}
 
 // Stored returns what the store holds of a backup, for backup.Judge. It reads indexes only if packs have gone
 // since the backup was taken.
 func (v *Inventory) Stored(ctx context.Context, m *backupfile.Manifest) (stored backup.Coverage, err error) {
-	if v.packs == nil {
-		if v.packs, err = v.indexes.repo.listPacks(ctx); err != nil {
-			return nil, err
-		}
+	if err := v.indexes.cover(ctx, m); err != nil {
+		return nil, err
 	}
-	if v.packs.countAbsent(m) == m.AbsentPacks {
+	if v.indexes.countAbsent(m) == m.AbsentPacks {
 		return nil, nil
 	}
 	stored, err = v.indexes.coverage(ctx, m)

@@ -103,39 +103,43 @@ func (r *Repository) readPack(ctx context.Context, id backupfile.PackID, packs p
 func (r *Repository) scan(ctx context.Context, m *backupfile.Manifest, wanted chunkFilter,
 	use func(pack) error,
 ) error {
-	packs, err := r.listPacks(ctx)
-	if err != nil {
+	listing := r.newPackListing()
+	if err := listing.refresh(ctx); err != nil {
 		return err
 	}
+	return listing.scan(ctx, m.Increments, wanted, use)
+}
+
+// scan is Repository.scan for increments that had been written when the packs were listed.
+func (l *packListing) scan(ctx context.Context, increments []backupfile.Increment, wanted chunkFilter,
+	use func(pack) error,
+) (err error) {
 	var readers sync.WaitGroup
 	defer readers.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var queue []chan pack
-	useNext := func() (err error) {
+	useNext := func() error {
 		p := <-queue[0]
 		queue = queue[1:]
-		if errors.Is(p.err, objectstore.ErrNotFound) && len(packs[p.id]) > 0 { // A prune has replaced it.
-			if packs, err = r.listPacks(ctx); err != nil {
+		if errors.Is(p.err, objectstore.ErrNotFound) && len(l.packs[p.id]) > 0 { // A prune has replaced it.
+			if err := l.refresh(ctx); err != nil {
 				return err
 			}
-			p = r.readPack(ctx, p.id, packs, wanted)
+			p = l.repo.readPack(ctx, p.id, l.packs, wanted)
 		}
 		if p.err != nil && !isDamage(p.err) {
 			return p.err
 		}
 		return use(p)
 	}
-	for _, increment := range m.Increments {
-		for number := range increment.Packs {
-			id := backupfile.PackID{Backup: increment.Backup, Number: number}
-			result, listed := make(chan pack, 1), packs
-			readers.Go(func() { result <- r.readPack(ctx, id, listed, wanted) })
-			queue = append(queue, result)
-			if len(queue) > readAhead {
-				if err := useNext(); err != nil {
-					return err
-				}
+	for id := range packsOf(increments) {
+		result, listed := make(chan pack, 1), l.packs
+		readers.Go(func() { result <- l.repo.readPack(ctx, id, listed, wanted) })
+		queue = append(queue, result)
+		if len(queue) > readAhead {
+			if err := useNext(); err != nil {
+				return err
 			}
 		}
 	}

@@ -32,6 +32,8 @@ type pruning struct {
 	PruneOptions
 	Pruned
 	*catalog
+	// listing serves to judge backups. Only the catalog's packs, listed before the leases, may be removed.
+	listing *packListing
 	needs   *backup.Needs
 	expired map[backupfile.ID]bool // finished backups that stay only if they hold a last copy
 }
@@ -56,7 +58,7 @@ func (r *Repository) PruneWith(ctx context.Context, o PruneOptions) (Pruned, err
 	}
 	c.acceptsPartial = true
 	p := &pruning{
-		PruneOptions: o, catalog: c,
+		PruneOptions: o, catalog: c, listing: c.repo.newPackListing(),
 		needs: backup.NewNeeds(c.leases, time.Now()), expired: map[backupfile.ID]bool{},
 	}
 	if err := p.chooseBackups(ctx, latest); err != nil {

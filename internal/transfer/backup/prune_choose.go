@@ -106,7 +106,7 @@ func (p *pruning) visit(ctx context.Context, ids []backupfile.ID, use func(*back
 func (p *pruning) findLastCopies(ctx context.Context, finished []backupfile.ID, deep chunkFilter,
 ) (spared map[backupfile.ID]backup.Worth, _ error) {
 	spared = map[backupfile.ID]backup.Worth{}
-	copies, packs := backup.NewLastCopies(p.Forget, time.Now()), p.repo.newSurvey(deep)
+	copies, packs := backup.NewLastCopies(p.Forget, time.Now()), p.listing.newSurvey(deep)
 	newestFirst := slices.Clone(finished)
 	slices.Reverse(newestFirst)
 	return spared, p.visit(ctx, newestFirst, func(m *backupfile.Manifest) error {
@@ -150,7 +150,8 @@ func (p *pruning) checkSuccessors(ctx context.Context, finished []backupfile.ID,
 			for _, increment := range m.Increments {
 				shared[increment.Backup] = true
 			}
-			packs = p.repo.newSurvey(func(id backupfile.PackID, _ backupfile.Chunk) bool { return !shared[id.Backup] })
+			isAdded := func(id backupfile.PackID, _ backupfile.Chunk) bool { return !shared[id.Backup] }
+			packs = p.listing.newSurvey(isAdded)
 		}
 		if goes || shared == nil || !intact {
 			return nil

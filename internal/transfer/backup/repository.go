@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -141,16 +142,37 @@ func (r *Repository) listPacks(ctx context.Context) (packList, error) {
 	return packs, err
 }
 
-// countAbsent counts the packs of a backup's increments that have been pruned or lost.
-func (l packList) countAbsent(m *backupfile.Manifest) (n int) {
-	for _, increment := range m.Increments {
-		for number := range increment.Packs {
-			if len(l[backupfile.PackID{Backup: increment.Backup, Number: number}]) == 0 {
-				n++
-			}
+// countAbsent counts the packs of some increments that have been pruned or lost.
+func (l packList) countAbsent(increments ...backupfile.Increment) (n int) {
+	for id := range packsOf(increments) {
+		if len(l[id]) == 0 {
+			n++
 		}
 	}
 	return n
+}
+
+// lastAbsent returns the last pack that countAbsent counts, or else an id that sorts before all others.
+func (l packList) lastAbsent(increments []backupfile.Increment) (last backupfile.PackID) {
+	for id := range packsOf(increments) {
+		if len(l[id]) == 0 {
+			last = id
+		}
+	}
+	return last
+}
+
+// packsOf iterates over the packs of some increments, in the order in which they were written.
+func packsOf(increments []backupfile.Increment) iter.Seq[backupfile.PackID] {
+	return func(yield func(backupfile.PackID) bool) {
+		for _, increment := range increments {
+			for number := range increment.Packs {
+				if !yield(backupfile.PackID{Backup: increment.Backup, Number: number}) {
+					return
+				}
+			}
+		}
+	}
 }
 
 func comparePacks(a, b backupfile.PackID) int {

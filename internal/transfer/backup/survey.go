@@ -3,7 +3,6 @@ package backup
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 
 	"github.com/kalda/kalda/internal/core/backup"
@@ -13,7 +12,7 @@ import (
 // survey finds what the store holds of backups, for backup.Judge. The increments of an older backup usually
 // begin those of a later one, so that one scan serves both.
 type survey struct {
-	repo *Repository
+	*packListing
 	// deep selects the chunks that are read. The others count as intact if their pack's index lists them.
 	deep chunkFilter
 
@@ -28,8 +27,8 @@ type survey struct {
 
 func allChunks(backupfile.PackID, backupfile.Chunk) bool { return true }
 
-func (r *Repository) newSurvey(deep chunkFilter) *survey {
-	return &survey{repo: r, deep: deep, stored: backup.Coverage{}, intact: map[backupfile.PackID]bool{}}
+func (l *packListing) newSurvey(deep chunkFilter) *survey {
+	return &survey{packListing: l, deep: deep, stored: backup.Coverage{}, intact: map[backupfile.PackID]bool{}}
 }
 
 func beginsWith(all, first []backupfile.Increment) bool {
@@ -44,13 +43,21 @@ func (s *survey) coverage(ctx context.Context, m *backupfile.Manifest) (backup.C
 	if !beginsWith(m.Increments, s.scanned) {
 		s.reset()
 	}
-	known := maps.Clone(s.intact)
-	wanted := func(id backupfile.PackID, c backupfile.Chunk) bool { return !known[id] && s.deep(id, c) }
-	rest := &backupfile.Manifest{Increments: m.Increments[len(s.scanned):]}
-	err := s.repo.scan(ctx, rest, wanted, func(p pack) error {
+	if err := s.cover(ctx, m); err != nil {
+		return nil, err
+	}
+	wanted := func(id backupfile.PackID, c backupfile.Chunk) bool { return !s.intact[id] && s.deep(id, c) }
+	var intact []backupfile.PackID // s.intact must not change while the scan's goroutines call wanted.
+	err := s.scan(ctx, m.Increments[len(s.scanned):], wanted, func(p pack) error {
+		if p.err == nil {
+			intact = append(intact, p.id)
+		}
 		s.add(p, wanted)
 		return nil
 	})
+	for _, id := range intact {
+		s.intact[id] = true
+	}
 	if err != nil {
 		s.reset()
 		return nil, err
@@ -64,7 +71,6 @@ func (s *survey) reset() { s.scanned, s.stored, s.absent = nil, backup.Coverage{
 func (s *survey) add(p pack, wanted chunkFilter) {
 	switch {
 	case p.err == nil:
-		s.intact[p.id] = true
 	case errors.Is(p.err, backupfile.ErrDamaged):
 		s.damaged = append(s.damaged, p.err)
 	default:

@@ -37,7 +37,7 @@ func (r *Repository) Verify(ctx context.Context, id backupfile.ID) (Verified, er
 	if id != "" {
 		ids = []backupfile.ID{id}
 	}
-	v := &verification{survey: r.withPatience(DefaultTimeout).newSurvey(allChunks)}
+	v := &verification{survey: r.withPatience(DefaultTimeout).newPackListing().newSurvey(allChunks)}
 	for _, id := range slices.Backward(ids) {
 		m, err := c.choose(ctx, id)
 		switch {
