@@ -72,7 +72,8 @@ func nameOf(p *partition.Partition) seglog.TopicPartition {
 	return seglog.TopicPartition{Topic: p.Topic(), Partition: p.Number()}
 }
 
-func (d *Dir) open() error {
+// openDisk changes nothing that the directories share.
+func (d *Dir) openDisk() error {
 	cfg := &d.set.cfg
 	disk, err := seglog.OpenDir(d.watchedFS, d.path, seglog.DirOptions{
 		Logger: cfg.Log, FileBudget: cfg.Files, Reserve: d.spaceReserve(), RequireTopicID: cfg.RequireTopicID,
@@ -87,12 +88,18 @@ func (d *Dir) open() error {
 		return errors.Join(err, disk.Abandon())
 	}
 	d.disk, d.strays = disk, disk.Strays()
+	return nil
+}
+
+// finishOpen adds the doubts of an open directory to those of the Set.
+func (d *Dir) finishOpen() error {
+	disk := d.disk
 	if err := d.loadDoubts(); err != nil {
 		d.disk = nil
 		return errors.Join(err, disk.Abandon())
 	}
 	if clean, _ := disk.CleanShutdown(); !clean && len(disk.UnopenedLogs()) > 0 {
-		cfg.Log.Info("the last shutdown was not clean: verifying logs from their recovery points",
+		d.set.log.Info("the last shutdown was not clean: verifying logs from their recovery points",
 			"path", d.path, "logs", len(disk.UnopenedLogs()))
 	}
 	return nil

@@ -173,21 +173,40 @@ func Open(cfg Config) (*Set, error) {
 		if i < len(cfg.IDs) {
 			d.id = cfg.IDs[i]
 		}
-		switch err := d.open(); {
+		s.dirs = append(s.dirs, d)
+	}
+	for i, err := range s.openDirs() {
+		switch d := s.dirs[i]; {
 		case errors.Is(err, vfs.ErrLocked):
 			return nil, errors.Join(fmt.Errorf("another process uses this log directory: %w", err), s.Abandon())
 		case err != nil:
 			faults = append(faults, err)
 			d.failed.Store(true)
-			s.reportOffline(path, err)
+			s.reportOffline(d.path, err)
 		}
-		s.dirs = append(s.dirs, d)
 	}
 	s.saveDoubts(s.storedDoubts())
 	if len(s.onlineDirs()) == 0 && len(faults) > 0 {
 		return nil, fmt.Errorf("no usable log directory: %w", errors.Join(append(faults, s.Abandon())...))
 	}
 	return s, nil
+}
+
+// openDirs opens all directories at the same time, since each may have a journal to replay. It returns their
+// errors in the order of s.dirs.
+func (s *Set) openDirs() []error {
+	errs := make([]error, len(s.dirs))
+	var wg sync.WaitGroup
+	for i, d := range s.dirs {
+		wg.Go(func() { errs[i] = d.openDisk() })
+	}
+	wg.Wait()
+	for i, d := range s.dirs {
+		if errs[i] == nil {
+			errs[i] = d.finishOpen()
+		}
+	}
+	return errs
 }
 
 // Dirs returns the directories, including failed ones, but not those of Config.UnidentifiedDirs.

@@ -165,7 +165,7 @@ func (c copiedLog) inspect(t *testing.T, disk vfs.FS) *Inspection {
 		record.AppendMetadata(nil, &record.Topic{Name: "t", TopicID: id}, 0),
 		record.AppendMetadata(nil, &record.Partition{TopicID: id, Replicas: self, ISR: self}, 0),
 	})
-	wantNoErrors(t, err, in.readDirectory("/data"))
+	wantNoErrors(t, err, in.addDirectory(readDirectories(disk, node.LogDirs)[0]))
 	in.metadata.image, in.metadata.compacted["t"], in.metadata.tiered["t"] = image, c.compacted, c.tiered
 	in.dirs[0].Copied = c.copied
 	in.makePlan()

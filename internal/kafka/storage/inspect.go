@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 
 	"github.com/kalda/kalda/internal/core/startup"
 	"github.com/kalda/kalda/internal/disk/seglog"
@@ -51,8 +52,9 @@ type directory struct {
 func Inspect(fsys vfs.FS, n *Node) (*Inspection, error) {
 	in := &Inspection{fs: fsys, node: n, failed: map[string]error{}, wasOffline: startup.OfflineReplicas{}}
 	in.Plan.InDoubt = map[seglog.TopicPartition]bool{}
-	for _, path := range n.dirsInConfigOrder() {
-		switch err := in.readDirectory(path); {
+	for _, read := range readDirectories(fsys, n.dirsInConfigOrder()) {
+		path := read.path
+		switch err := in.addDirectory(read); {
 		case err == nil:
 		case path == n.metadataDir() && !n.ZooKeeper:
 			return nil, refuse("Encountered I/O error in metadata log directory %s. Cannot continue: %v", path, err)
@@ -81,16 +83,45 @@ func Inspect(fsys vfs.FS, n *Node) (*Inspection, error) {
 	return in, nil
 }
 
-func (in *Inspection) readDirectory(path string) (err error) {
-	d := new(directory)
-	if d.props, err = sidefile.LoadProperties(in.fs, path); err == nil {
+// directoryRead is the result of readDirectory for one path.
+type directoryRead struct {
+	path string
+	dir  *directory
+	err  error
+}
+
+// readDirectories reads all directories at the same time, since each is usually a disk of its own. The
+// results are in the order of paths.
+func readDirectories(fsys vfs.FS, paths []string) []directoryRead {
+	reads := make([]directoryRead, len(paths))
+	var wg sync.WaitGroup
+	for i, path := range paths {
+		wg.Go(func() {
+			d, err := readDirectory(fsys, path)
+			reads[i] = directoryRead{path, d, err}
+		})
+	}
+	wg.Wait()
+	return reads
+}
+
+func readDirectory(fsys vfs.FS, path string) (d *directory, err error) {
+	d = new(directory)
+	if d.props, err = sidefile.LoadProperties(fsys, path); err == nil {
 		d.ID, _ = record.ParseUUID(d.props.DirectoryID) // checkIdentity reports a bad one
 	} else if !errors.Is(err, fs.ErrNotExist) {
-		return err
+		return nil, err
 	}
-	if d.Survey, err = survey.Dir(in.fs, path); err != nil {
-		return err
+	d.Survey, err = survey.Dir(fsys, path)
+	return d, err
+}
+
+// addDirectory adds a directory and its list of offline replicas to the inspection, or returns its error.
+func (in *Inspection) addDirectory(read directoryRead) (err error) {
+	if read.err != nil {
+		return read.err
 	}
+	d, path := read.dir, read.path
 	d.Formatted, d.HoldsPartitions = d.props != nil, in.node.holdsPartitions(path)
 	if !d.HoldsPartitions {
 		d.Folders = nil
