@@ -10,6 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/quota"
+	"github.com/kalda/kalda/internal/core/scrub"
 	"github.com/kalda/kalda/internal/format/principal"
 	"github.com/kalda/kalda/internal/format/tiering"
 	"github.com/kalda/kalda/internal/kafka/autocreate"
@@ -73,7 +74,11 @@ func (b *Broker) openHost() (err error) {
 		Env: b.state.Env, Dirs: dirs, Incarnation: c.Incarnation, OnLead: b.onLead, OnResign: b.onResign,
 		AskToCallBack: c.AskToCallBack, IsUnreachedSinceStart: c.IsUnreachedSinceStart,
 		ZooKeeper: c.ZooKeeper != nil,
-		Fetchers:  fetchers, ScrubRate: c.Node.Int64(setting.KaldaLogScrubBytesPerSecond), Missing: c.Missing,
+		Fetchers:  fetchers, Missing: c.Missing,
+		Scrub: scrub.Pace{
+			BaseRate: c.Node.Int64(setting.KaldaLogScrubBytesPerSecond),
+			Fixed:    c.Node.IsSet(setting.KaldaLogScrubBytesPerSecond),
+		},
 	})
 	return err
 }

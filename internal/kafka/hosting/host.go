@@ -14,6 +14,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/reach"
 	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/core/scrub"
 	"github.com/kalda/kalda/internal/core/startup"
 	"github.com/kalda/kalda/internal/kafka/catchup"
 	"github.com/kalda/kalda/internal/kafka/fetcher"
@@ -33,8 +34,8 @@ type Config struct {
 	Fetchers fetcher.Config
 	// Missing is what the start has found missing in the logs.
 	Missing startup.MissingOffsets
-	// ScrubRate is kalda.log.scrub.bytes.per.second.
-	ScrubRate int64
+	// Scrub comes from kalda.log.scrub.bytes.per.second.
+	Scrub scrub.Pace
 	// Incarnation identifies this run of the broker in its registration.
 	Incarnation meta.UUID
 	// ZooKeeper is set in ZooKeeper mode. It keeps the broker epoch out of the clean-shutdown marker: the epoch
@@ -177,7 +178,7 @@ func (h *Host) Start() {
 	h.wg.Go(func() {
 		repair.Run(h.stop, repair.Config{
 			Config: peers, Table: h.Table, Log: h.cfg.Env.Log,
-			Dirs: h.dirs, OnDamage: h.onDamage, ScrubRate: h.cfg.ScrubRate, Memory: h.cfg.Dirs.Memory,
+			Dirs: h.dirs, OnDamage: h.onDamage, Scrub: h.cfg.Scrub, Memory: h.cfg.Dirs.Memory,
 		})
 	})
 	h.wg.Go(func() {

@@ -20,11 +20,13 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/memory"
 	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/core/scrub"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
@@ -43,10 +45,10 @@ type Config struct {
 	Dirs *logdirs.Set
 	// OnDamage is called when the result of HasLocalDamage or Withdrawn may have changed for a partition.
 	OnDamage func(*partition.Partition)
-	// ScrubRate is kalda.log.scrub.bytes.per.second. 0 turns the scrub off.
-	ScrubRate int64
-	Memory    memory.Limit
-	Log       *slog.Logger
+	// Scrub comes from kalda.log.scrub.bytes.per.second.
+	Scrub  scrub.Pace
+	Memory memory.Limit
+	Log    *slog.Logger
 }
 
 const (
@@ -73,8 +75,12 @@ func Run(stop <-chan struct{}, cfg Config) {
 	var wg sync.WaitGroup
 	wg.Go(func() { r.repairLoop(ctx) })
 	wg.Go(func() { r.replaceLoop(ctx) })
-	if cfg.ScrubRate > 0 {
-		wg.Go(func() { r.scrubLoop(ctx) })
+	if cfg.Scrub.BaseRate > 0 {
+		allPasses := new(atomic.Int64)
+		for _, d := range cfg.Dirs.Dirs() {
+			s := &dirScrub{repairer: r, dir: d, allPasses: allPasses}
+			wg.Go(func() { s.run(ctx) })
+		}
 	}
 	<-stop
 	cancel()

@@ -29,6 +29,8 @@ const (
 	missingFileWait = 20 * time.Second
 	// handOverInterval keeps replicas with damage in different places from passing the leadership around.
 	handOverInterval = 10 * time.Second
+	// restFactor is how many times as long as a failed rebuild has worked the next one waits.
+	restFactor = 10
 )
 
 // job is the replacement of one log, from the proof of its damage until the swap.

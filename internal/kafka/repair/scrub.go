@@ -8,44 +8,119 @@ import (
 	"io/fs"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/kafka/logdirs"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
 const (
 	scrubStep = 1 << 20  // bytes between pauses
 	seekCost  = 64 << 10 // the least that a step counts for, so that many small logs are paced too
-	// Between two passes the scrub rests for restFactor times as long as the last one took, at least minRest.
-	restFactor = 10
-	minRest    = time.Minute
 )
 
-// scrubLoop verifies all replicated logs again and again. Fetches are sent straight from the file, so without
-// it only a consumer would notice damage, perhaps after the last good copy has gone.
-func (r *repairer) scrubLoop(ctx context.Context) {
-	for rest := checkInterval / 2; clock.Sleep(ctx.Done(), rest); {
-		began, unpaced := time.Now(), int64(0)
-		parts := slices.Collect(r.Table().Replicated)
-		for _, i := range rand.Perm(len(parts)) { // so that frequent restarts do not starve the last ones
-			p := parts[i]
-			for at, end := batch.Offset(0), p.LEO(); at < min(end, p.LEO()) && !p.Offline(); {
-				var read int64
-				at, read = r.scrub(p, at)
-				unpaced += max(read, seekCost)
-				if unpaced < scrubStep {
-					continue
-				}
-				unpaced = 0
-				if !clock.Sleep(ctx.Done(), scrubStep*time.Second/time.Duration(r.ScrubRate)) {
-					return
-				}
-			}
+// dirScrub is the scrub of one log directory. Each has its own goroutine, so that a disk that is large, slow
+// or hung does not hold up the others.
+type dirScrub struct {
+	*repairer
+	dir *logdirs.Dir
+
+	rate    int64 // bytes per second
+	unpaced int64 // the bytes since the last pause
+
+	// passTime is how long the last pass took, or the running one if that is longer. allPasses is the sum of
+	// that over all directories, which share it.
+	passTime  time.Duration
+	allPasses *atomic.Int64
+}
+
+// run verifies the directory's replicated logs again and again. Fetches are sent straight from the file, so
+// without it only a consumer would notice damage, perhaps after the last good copy has gone.
+func (s *dirScrub) run(ctx context.Context) {
+	if !clock.Sleep(ctx.Done(), checkInterval/2) {
+		return
+	}
+	for {
+		parts := slices.DeleteFunc(slices.Collect(s.Table().Replicated), s.isUnavailable)
+		if !s.chooseRate(ctx, parts) || !s.pass(ctx, parts) || !s.rest(ctx) {
+			return
 		}
-		rest = max(minRest, restFactor*time.Since(began))
+	}
+}
+
+// isUnavailable reports whether a partition is offline or in another directory.
+func (s *dirScrub) isUnavailable(p *partition.Partition) bool {
+	return p.Offline() || logdirs.DirOf(p) != s.dir
+}
+
+// chooseRate sets the rate by the size of the logs. Like the other steps, it returns false if ctx ends.
+func (s *dirScrub) chooseRate(ctx context.Context, parts []*partition.Partition) bool {
+	s.rate, s.unpaced = s.Scrub.BaseRate, 0
+	var bytes int64
+	for _, p := range parts {
+		if s.isUnavailable(p) || p.LEO() == 0 {
+			continue
+		}
+		log := p.Log()
+		if !log.Loaded() && !s.pace(ctx, seekCost) { // Size loads it.
+			return false
+		}
+		size, _ := log.Size() // The pass reports a log that cannot be loaded.
+		bytes += size
+	}
+	s.rate = s.Scrub.Rate(bytes)
+	return true
+}
+
+// pass verifies each log once.
+func (s *dirScrub) pass(ctx context.Context, parts []*partition.Partition) bool {
+	began := time.Now()
+	for _, i := range rand.Perm(len(parts)) { // so that frequent restarts do not starve the last ones
+		p := parts[i]
+		for at, end := batch.Offset(0), p.LEO(); at < min(end, p.LEO()) && !s.isUnavailable(p); {
+			var read int64
+			at, read = s.scrub(p, at)
+			if !s.pace(ctx, max(read, seekCost)) {
+				return false
+			}
+			s.setPassTime(max(s.passTime, time.Since(began)))
+		}
+	}
+	s.setPassTime(time.Since(began))
+	return true
+}
+
+// pace pauses after each scrubStep. The time of the reads comes on top, so a busy disk is read more slowly.
+func (s *dirScrub) pace(ctx context.Context, bytes int64) bool {
+	s.unpaced += bytes
+	if s.unpaced < scrubStep {
+		return true
+	}
+	seconds := float64(s.unpaced) / float64(s.rate)
+	s.unpaced = 0
+	return clock.Sleep(ctx.Done(), time.Duration(seconds*float64(time.Second)))
+}
+
+func (s *dirScrub) setPassTime(d time.Duration) {
+	s.allPasses.Add(int64(d - s.passTime))
+	s.passTime = d
+}
+
+// rest waits for the next pass. The wait grows while the passes of other directories go on.
+func (s *dirScrub) rest(ctx context.Context) bool {
+	for rested := time.Duration(0); ; {
+		due := s.Scrub.Rest(s.passTime, time.Duration(s.allPasses.Load()))
+		if due <= rested {
+			return true
+		}
+		if !clock.Sleep(ctx.Done(), due-rested) {
+			return false
+		}
+		rested = due
 	}
 }
 
