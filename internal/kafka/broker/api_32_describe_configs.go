@@ -107,7 +107,8 @@ func checkNodeID(self meta.NodeID, name, alternative string) string {
 func configEntries(
 	entries []config.Entry, names []string, req *kmsg.DescribeConfigsRequest,
 ) []kmsg.DescribeConfigsResponseResourceConfig {
-	rows := make([]kmsg.DescribeConfigsResponseResourceConfig, 0, min(len(entries), cmp.Or(len(names), len(entries))))
+	wanted := cmp.Or(len(names), len(entries))
+	rows := make([]configRow, 0, min(wanted, len(entries)))
 	for i := range entries {
 		e := &entries[i]
 		if len(names) > 0 && !slices.Contains(names, e.Key.Name) {
