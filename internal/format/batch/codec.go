@@ -57,18 +57,19 @@ var (
 
 // decompressed holds decompressed records. free must be called exactly once.
 type decompressed struct {
-	buf   *[]byte
-	large bool   // whether it holds largeBatchMu
-	slots *slots // the slots of a Gate, of which it holds one, or nil
+	buf      *[]byte
+	large    bool        // whether it holds largeBatchMu
+	reserved reservation // the zero value unless the batch has passed a Gate
 }
 
 func (u decompressed) free() {
+	if u.reserved.gate != nil {
+		u.reserved.release(u.buf)
+		return
+	}
 	putBuffer(u.buf)
 	if u.large {
 		largeBatchMu.Unlock()
-	}
-	if u.slots != nil {
-		u.slots.release()
 	}
 }
 
@@ -140,7 +141,19 @@ func (d *Decompressor) Decompress(dst []byte, c Codec, src []byte) ([]byte, erro
 }
 
 func (d *Decompressor) decode(dst []byte, c Codec, src []byte, mode strictness) ([]byte, error) {
-	limit := d.limit()
+	return d.decodeUpTo(dst, compressed{c, src, mode}, d.limit())
+}
+
+// compressed is the input of a decoder.
+type compressed struct {
+	codec Codec
+	src   []byte
+	mode  strictness
+}
+
+// decodeUpTo is decode with a limit that may be below that of d.
+func (d *Decompressor) decodeUpTo(dst []byte, in compressed, limit int) ([]byte, error) {
+	c, src, mode := in.codec, in.src, in.mode
 	switch c {
 	case None:
 		return append(dst, src...), nil

@@ -30,6 +30,7 @@ const (
 	lz4DescriptorLength = 2
 	lz4SizeReserved     = 0x8F
 	lz4LastLiterals     = 5
+	lz4HighestRatio     = 255
 )
 
 var lz4FastCompressors, lz4HighCompressors sync.Pool
@@ -159,7 +160,7 @@ func (f *lz4Frame) decodeBlock(dst []byte, start int, block []byte, raw bool) ([
 	if raw {
 		return append(dst, block...), nil
 	}
-	maxSize := min(f.maxBlockSize, 255*len(block)) // what a block of that size can grow to
+	maxSize := min(f.maxBlockSize, lz4HighestRatio*len(block)) // what a block of that size can grow to
 	at := len(dst)
 	dst = slices.Grow(dst, maxSize)
 	var dict []byte

@@ -72,8 +72,7 @@ func decompressSnappyBlock(dst, src []byte, end int, mode strictness) ([]byte, e
 	if n > end-len(dst) {
 		return dst, ErrTooBig
 	}
-	// Three bytes of input yield at most 64 of output. A larger declared size is corrupt, so do not allocate it.
-	if n > 32*len(src)+64 {
+	if n > snappyMaxDecodedLen(src) { // Do not allocate a size that must be wrong.
 		return dst, fmt.Errorf("%w: snappy block of %d bytes declares an impossible size of %d", ErrCorrupt, len(src), n)
 	}
 	at := len(dst)
@@ -87,3 +86,6 @@ func decompressSnappyBlock(dst, src []byte, end int, mode strictness) ([]byte, e
 	}
 	return dst[:at+n], nil
 }
+
+// snappyMaxDecodedLen bounds the size of a decoded block. Three bytes of input yield at most 64 of output.
+func snappyMaxDecodedLen(block []byte) int { return 32*len(block) + 64 }

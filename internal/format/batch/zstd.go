@@ -31,7 +31,7 @@ func (d *Decompressor) decompressZstd(dst, src []byte, limit int, mode strictnes
 	d.once.Do(func() {
 		// The library checks the size after each block, so the block that passes the limit must decode too.
 		// Otherwise a long match in it would make a batch that is too big look corrupt.
-		d.windowDescriptor, d.window = zstdWindow(limit + zstdMaxBlock)
+		d.windowDescriptor, d.window = zstdWindow(d.limit() + zstdMaxBlock)
 		// The options are in range, so there is no error.
 		d.zstd, _ = zstd.NewReader(nil, zstd.WithDecoderMaxMemory(d.window), zstd.WithDecoderMaxWindow(d.window),
 			zstd.WithDecoderLowmem(true), zstd.WithDecoderConcurrency(0))
@@ -69,7 +69,7 @@ func (d *Decompressor) narrowWindows(src []byte, mode strictness) ([]byte, error
 			}
 			src[pos+zstdWindowPos] = d.windowDescriptor
 		}
-		size := zstdFrameSize(&h, src[pos:])
+		size, _ := zstdFrameSize(&h, src[pos:])
 		if size > int64(len(src)-pos) {
 			return nil, errors.New("the frame ends early")
 		}
@@ -78,26 +78,34 @@ func (d *Decompressor) narrowWindows(src []byte, mode strictness) ([]byte, error
 	return src, nil
 }
 
-// zstdFrameSize adds up the blocks of the frame that starts b. The result exceeds len(b) if it is incomplete.
-func zstdFrameSize(h *zstd.Header, b []byte) int64 {
-	const blockHeader, runLengthBlock, checksum = 3, 1, 4
-	size := int64(h.HeaderSize)
+// zstdFrameSize adds up the blocks of the frame that starts b. size exceeds len(b) if the frame is
+// incomplete. maxContent is the most that the blocks can decompress to.
+func zstdFrameSize(h *zstd.Header, b []byte) (size, maxContent int64) {
+	const blockHeader, checksum = 3, 4
+	const rawBlock, runLengthBlock = 0, 1
+	size = int64(h.HeaderSize)
 	if h.Skippable {
-		return size + int64(h.SkippableSize)
+		return size + int64(h.SkippableSize), 0
 	}
 	for last := false; !last; {
 		if size+blockHeader > int64(len(b)) {
-			return size + blockHeader
+			return size + blockHeader, maxContent
 		}
 		word := int64(b[size]) | int64(b[size+1])<<8 | int64(b[size+2])<<16
-		content := word >> 3
-		if word>>1&3 == runLengthBlock {
-			content = 1
+		stored, content := word>>3, word>>3
+		switch word >> 1 & 3 {
+		case rawBlock:
+		case runLengthBlock:
+			stored = 1
+		default:
+			content = zstdMaxBlock
 		}
-		size, last = size+blockHeader+content, word&1 != 0
+		size += blockHeader + stored
+		maxContent += content
+		last = word&1 != 0
 	}
 	if h.HasCheckSum {
 		size += checksum
 	}
-	return size
+	return size, maxContent
 }
