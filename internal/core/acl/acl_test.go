@@ -183,6 +183,26 @@ func TestDecisionsDoNotAllocate(t *testing.T) {
 	}
 }
 
+func TestGrowth_AllowsAnyVisitsOnlyThePrincipalsGrants(t *testing.T) {
+	for _, size := range []int{100, 1000} {
+		x := new(Index)
+		for i := range size {
+			pattern := Pattern{Topic, Literal, fmt.Sprint("topic-", i)}
+			x.Add(record.UUID{1}, Binding{pattern, Entry{fmt.Sprint("User:u", i), "*", Write, Allow}})
+			x.Add(record.UUID{2}, Binding{pattern, Entry{"User:u", "*", Read, Allow}})
+			x.literal[Topic].Set(pattern.Name, nil) // A visit of this pattern panics.
+		}
+		q := Request{Principal: principal.User("u"), Operation: Write, Resource: Topic}
+		if new(Policy).AllowsAny(x, q) {
+			t.Errorf("AllowsAny() = true for a user who may only read %d topics", size)
+		}
+		x.Add(record.UUID{3}, Binding{Pattern{Topic, Prefixed, "z"}, Entry{"User:u", "*", Write, Allow}})
+		if !new(Policy).AllowsAny(x, q) {
+			t.Errorf("AllowsAny() = false for a user who may write, beside %d other topics", size)
+		}
+	}
+}
+
 func BenchmarkDecide(b *testing.B) {
 	x, q := largeIndex()
 	for p := new(Policy); b.Loop(); {

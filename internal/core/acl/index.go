@@ -1,8 +1,10 @@
 package acl
 
 import (
+	"encoding/binary"
 	"iter"
 	"slices"
+	"strings"
 
 	"github.com/kalda/kalda/internal/core/sortedmap"
 	"github.com/kalda/kalda/internal/format/principal"
@@ -13,6 +15,8 @@ import (
 // may read an Index while one changes a Clone of it.
 type Index struct {
 	literal, prefixed [User + 1]patterns
+	// grants has a key for each binding that allows something, to find a principal's patterns: see grantKey.
+	grants sortedmap.Map[struct{}]
 }
 
 // patterns maps a resource name or prefix to its rules, which are never empty.
@@ -47,7 +51,7 @@ func (b Binding) Record(id record.UUID) *record.AccessControlEntry {
 
 // Clone returns a copy in constant time.
 func (x *Index) Clone() *Index {
-	clone := new(Index)
+	clone := &Index{grants: *x.grants.Copy()}
 	for t := range x.literal {
 		clone.literal[t], clone.prefixed[t] = *x.literal[t].Copy(), *x.prefixed[t].Copy()
 	}
@@ -60,6 +64,9 @@ func (x *Index) Add(id record.UUID, b Binding) {
 	x.update(b.Pattern, p.Name, func(list []rule) []rule {
 		return append(list, rule{b.Entry, id, p.Type, parseHostPattern(b.Host)})
 	})
+	if b.Permission == Allow && x.tree(b.Resource, b.Type) != nil {
+		x.grants.Set(grantKey(id, b, p.Name), struct{}{})
+	}
 }
 
 // Remove undoes Add.
@@ -68,6 +75,44 @@ func (x *Index) Remove(id record.UUID, b Binding) {
 	x.update(b.Pattern, p.Name, func(list []rule) []rule {
 		return slices.DeleteFunc(list, func(r rule) bool { return r.id == id })
 	})
+	x.grants.Delete(grantKey(id, b, p.Name))
+}
+
+// grantKey returns a binding's key in Index.grants: its grantPrefix, pattern type, pattern name and id.
+func grantKey(id record.UUID, b Binding, principalName string) string {
+	prefix := grantPrefix(b.Resource, b.Operation, principalName)
+	return prefix + string([]byte{byte(b.Type)}) + b.Name + string(id[:])
+}
+
+// grantPrefix is the beginning of the keys that allow a principal one operation on one type of resource.
+func grantPrefix(resource ResourceType, op Operation, principalName string) string {
+	head := binary.AppendUvarint([]byte{byte(resource), byte(op)}, uint64(len(principalName)))
+	return string(head) + principalName
+}
+
+// grantedPatterns iterates over the patterns on which a binding may allow q, whatever q.Name and q.Host. A
+// pattern can come more than once.
+func (x *Index) grantedPatterns(q Request) iter.Seq2[PatternType, string] {
+	var prefixes []string
+	for op := range TwoPhaseCommit + 1 {
+		if op == All || op == q.Operation || op.implies(q.Operation) {
+			prefixes = append(prefixes,
+				grantPrefix(q.Resource, op, q.Principal.Name), grantPrefix(q.Resource, op, Wildcard))
+		}
+	}
+	return func(yield func(PatternType, string) bool) {
+		more := true
+		for i := 0; more && i < len(prefixes); i++ {
+			x.grants.Ascend(prefixes[i], func(key string, _ struct{}) bool {
+				rest, ok := strings.CutPrefix(key, prefixes[i])
+				if !ok {
+					return false
+				}
+				more = yield(PatternType(rest[0]), rest[1:len(rest)-len(record.UUID{})])
+				return more
+			})
+		}
+	}
 }
 
 // update gives change a copy of one principal's rules for a pattern, and stores the result.

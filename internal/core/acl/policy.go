@@ -107,26 +107,25 @@ func (m *matches) add(byName *rules, q *Request) {
 const probeName = "hardcode"
 
 // AllowsAny reports whether the request would be allowed for some resource of its type, whatever its Name
-// (KIP-679). It takes time linear in the number of patterns.
+// (KIP-679). It looks only at the patterns on which the principal is granted the operation.
 func (p *Policy) AllowsAny(x *Index, q Request) bool {
 	q.Name = probeName
 	if d := p.Decide(x, &q); d.Allowed() || x == nil {
 		return d.Allowed()
 	}
-	for _, kind := range [...]PatternType{Literal, Prefixed} {
-		for name, byName := range x.tree(q.Resource, kind).Scan {
-			var own matches
-			own.add(byName, &q)
-			if !own.allow {
-				continue
-			}
-			q.Name = name
-			if kind == Literal && name == Wildcard {
-				q.Name = "" // Only a wildcard denial covers all that the wildcard allows.
-			}
-			if !x.match(&q, kind == Literal).deny {
-				return true
-			}
+	for kind, name := range x.grantedPatterns(q) {
+		byName, _ := x.tree(q.Resource, kind).Get(name)
+		var own matches
+		own.add(byName, &q)
+		if !own.allow {
+			continue
+		}
+		q.Name = name
+		if kind == Literal && name == Wildcard {
+			q.Name = "" // Only a wildcard denial covers all that the wildcard allows.
+		}
+		if !x.match(&q, kind == Literal).deny {
+			return true
 		}
 	}
 	return false
