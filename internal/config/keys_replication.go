@@ -48,7 +48,8 @@ var replicationKeys = []Key{
 	},
 	{
 		Name: "max.incremental.fetch.session.cache.slots", Type: Int, Default: "1000", Valid: "0..",
-		Doc: "Maximum number of incremental fetch sessions that the broker keeps.",
+		Doc: "Maximum number of incremental fetch sessions that the broker keeps. " +
+			"Further clients name all their partitions in every fetch, and the log warns of that.",
 	},
 	{
 		Name: "max.request.partition.size.limit", Type: Int, Default: "2000", Valid: "1..",

@@ -5,13 +5,10 @@ import (
 	"iter"
 	"maps"
 	"math"
-	"math/rand/v2"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/kalda/kalda/internal/format/batch"
-	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 // The epochs of a fetch request with a meaning of their own (KIP-227).
@@ -19,9 +16,6 @@ const (
 	InitialEpoch int32 = 0  // a full request that wants a session
 	FinalEpoch   int32 = -1 // a full request without one; it ends the session it names
 )
-
-// idleLimit is how long a session must have been idle, or have existed, before another may take its place.
-const idleLimit = 120 * time.Second
 
 // PartitionKey names a partition in a session: by topic name below Fetch v13, by topic id from there on.
 type PartitionKey struct {
@@ -63,8 +57,7 @@ type Session struct {
 	byID        bool
 	privileged  bool // a follower's
 	busy        bool // between Begin and End
-	created     time.Time
-	used        time.Time
+	cached      cacheEntry
 	parts       map[PartitionKey]*SessionPartition
 	first, last *SessionPartition // the list of the partitions that are not suspended
 	lastTurn    int64
@@ -235,129 +228,6 @@ func (s *Session) unlink(p *SessionPartition) {
 		s.last = p.prev
 	}
 	p.prev, p.next = nil, nil
-}
-
-// Sessions is the cache of fetch sessions of a broker, of at most a given number
-// (max.incremental.fetch.session.cache.slots).
-type Sessions struct {
-	slots   int
-	rand    *rand.Rand
-	byID    map[int32]*Session
-	removed []*Session // see TakeRemoved
-}
-
-// NewSessions makes an empty cache; seed feeds the ids.
-func NewSessions(slots int, seed uint64) *Sessions {
-	source := rand.New(rand.NewPCG(seed, 0x6b616c6461))
-	return &Sessions{slots: slots, rand: source, byID: make(map[int32]*Session)}
-}
-
-// Len is the number of sessions.
-func (c *Sessions) Len() int { return len(c.byID) }
-
-// Begin finds the session of an incremental request and marks it busy until End. An error code applies to the
-// whole response.
-func (c *Sessions) Begin(now time.Time, id, epoch int32, byID bool) (*Session, kerr.Code) {
-	s := c.byID[id]
-	switch {
-	case s == nil:
-		return nil, kerr.FetchSessionIDNotFound
-	case s.epoch != epoch || s.busy:
-		return nil, kerr.InvalidFetchSessionEpoch
-	case s.byID != byID:
-		return nil, kerr.FetchSessionTopicIDError
-	}
-	s.busy, s.used = true, now
-	s.epoch = NextSessionEpoch(s.epoch)
-	return s, kerr.None
-}
-
-// Hold marks a session that was just created as busy until End.
-func (c *Sessions) Hold(s *Session) { s.busy = true }
-
-// End releases a busy session. It closes an empty one, and the response must then report that there is no
-// session.
-func (c *Sessions) End(s *Session) {
-	s.busy = false
-	if c.byID[s.id] != s { // It was closed or evicted while it was busy.
-		c.removed = append(c.removed, s)
-	} else if len(s.parts) == 0 {
-		c.Close(s.id)
-	}
-}
-
-// Close forgets a session; an unknown one is no error.
-func (c *Sessions) Close(id int32) {
-	if s := c.byID[id]; s != nil && !s.busy {
-		c.removed = append(c.removed, s)
-	}
-	delete(c.byID, id)
-}
-
-// TakeRemoved returns, once each, the sessions that have left the cache and that no request uses any more.
-func (c *Sessions) TakeRemoved() (removed []*Session) {
-	removed, c.removed = c.removed, nil
-	return removed
-}
-
-// Create adds the session of a full request to the cache. It reports false if the session is empty, or if the
-// cache is full and no session may be evicted.
-func (c *Sessions) Create(now time.Time, s *Session, byID, privileged bool) bool {
-	if len(s.parts) == 0 || c.slots <= 0 {
-		return false
-	}
-	if len(c.byID) >= c.slots && !c.evict(now, s, privileged) {
-		return false
-	}
-	s.id = c.newID()
-	s.epoch, s.byID, s.privileged = 1, byID, privileged
-	s.created, s.used = now, now
-	c.byID[s.id] = s
-	return true
-}
-
-// evict removes the longest idle session, if it has been idle for idleLimit. Otherwise it removes the one
-// with the lowest priority among those older than idleLimit, if that is below the new session's.
-func (c *Sessions) evict(now time.Time, s *Session, privileged bool) bool {
-	var idle, small *Session
-	for _, o := range c.byID {
-		if idle == nil || o.used.Before(idle.used) || (o.used.Equal(idle.used) && o.id < idle.id) {
-			idle = o
-		}
-		if privileged || !o.privileged {
-			if now.Sub(o.created) > idleLimit && (small == nil || o.hasLowerPriority(small)) {
-				small = o
-			}
-		}
-	}
-	if idle != nil && now.Sub(idle.used) > idleLimit {
-		c.Close(idle.id)
-		return true
-	}
-	if small == nil || (small.privileged == privileged && len(small.parts) >= len(s.parts)) {
-		return false
-	}
-	c.Close(small.id)
-	return true
-}
-
-func (s *Session) hasLowerPriority(o *Session) bool {
-	if s.privileged != o.privileged {
-		return !s.privileged
-	}
-	if len(s.parts) != len(o.parts) {
-		return len(s.parts) < len(o.parts)
-	}
-	return s.id < o.id
-}
-
-func (c *Sessions) newID() int32 {
-	for {
-		id := c.rand.Int32N(math.MaxInt32-1) + 1
-		if c.byID[id] == nil {
-			return id
-		}
-	}
 }
 
 // NextSessionEpoch is the epoch of the request after one of epoch e.

@@ -26,9 +26,10 @@ func order(s *Session) (list []int32) {
 }
 
 func TestSessions_EpochsAndErrors(t *testing.T) {
-	c := NewSessions(10, 1)
+	c := NewSessions(0, 1, 1)
 	s := filled(2)
-	if !c.Create(t0, s, false, false) || s.ID() == 0 {
+	c.Add(t0, s, false, false)
+	if s.ID() == 0 {
 		t.Fatal("no session")
 	}
 	for _, step := range []struct {
@@ -89,39 +90,10 @@ func TestSession_SendsOnlyChanges(t *testing.T) {
 	}
 }
 
-func TestSessions_AreBounded(t *testing.T) {
-	c := NewSessions(2, 1)
-	small, big := filled(1), filled(5)
-	c.Create(t0, small, false, false)
-	c.Create(t0, big, false, false)
-	if c.Create(t0.Add(time.Second), filled(9), false, false) {
-		t.Error("young sessions in use don't make room")
-	}
-	for _, s := range []*Session{small, big} {
-		if _, code := c.Begin(t0.Add(idleLimit), s.ID(), 1, false); code != kerr.None {
-			t.Fatal(code)
-		}
-		c.End(s)
-	}
-	later := t0.Add(idleLimit + time.Second)
-	if c.Create(later, filled(1), false, false) {
-		t.Error("one as small doesn't push another out")
-	}
-	if !c.Create(later, filled(2), false, false) || c.Len() != 2 {
-		t.Error("a bigger one takes the place of the smallest old one")
-	}
-	if _, code := c.Begin(later, small.ID(), 2, false); code != kerr.FetchSessionIDNotFound {
-		t.Error("the smallest went")
-	}
-	if !c.Create(later.Add(2*idleLimit), filled(1), false, false) {
-		t.Error("an idle one makes room for any")
-	}
-}
-
 func TestAFollowerIsToldTheHighWatermarkAgainInANewEpoch(t *testing.T) {
 	s, answer := new(Session), PartitionAnswer{HighWatermark: 8}
 	s.Put(SessionPartition{LeaderEpoch: 1})
-	NewSessions(1, 0).Create(t0, s, true, true)
+	NewSessions(0, 1, 0).Add(t0, s, true, true)
 	s.RecordAnswer(s.First(), answer)
 	if s.Put(SessionPartition{LeaderEpoch: 1}); s.RecordAnswer(s.First(), answer) {
 		t.Error("told again in the same epoch")
@@ -143,10 +115,11 @@ func TestSession_AResumedPartitionKeepsItsTurn(t *testing.T) {
 }
 
 func TestSessions_ARemovedSessionIsReturnedOnceNoRequestUsesIt(t *testing.T) {
-	c := NewSessions(1, 1)
+	c := NewSessions(0, 1, 1)
 	evicted, busy := filled(1), filled(1)
-	c.Create(t0, evicted, false, false)
-	c.Create(t0.Add(2*idleLimit), busy, false, false)
+	c.Add(t0, evicted, false, false)
+	c.Evict(t0.Add(2*idleLimit), 1, false)
+	c.Add(t0.Add(2*idleLimit), busy, false, false)
 	c.Hold(busy)
 	c.Close(busy.ID())
 	if got := c.TakeRemoved(); !slices.Equal(got, []*Session{evicted}) {

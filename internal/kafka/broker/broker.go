@@ -70,7 +70,7 @@ func New(cfg Config) (*Broker, error) {
 	b.state.NewestImage.Store(b.Image())
 	b.stop = make(chan struct{})
 	sessions := cfg.Node.Int(setting.MaxIncrementalFetchSessionCacheSlots)
-	b.state.FetchSessions.Init(sessions, &b.metrics.FetchSessions)
+	b.state.FetchSessions.Init(sessions, &b.metrics.FetchSessions, b.log)
 	b.producerIDs = producerid.Allocator{
 		NodeID: cfg.NodeID, Image: b.Image, Forward: cfg.Forward.Forward, Stop: b.stop,
 		Blocks: &b.metrics.ProducerIDBlocks, Log: b.log,
