@@ -151,9 +151,9 @@ var kaldaKeys = []Key{
 	},
 	{
 		Name: "kalda.max.quota.clients", Type: Int, Default: "10000", Valid: "1..",
-		Doc: "Maximum number of clients whose usage is tracked for each kind of quota, at about 500 bytes each. " +
-			"Clients that have been idle for a quota window are forgotten to make room. " +
-			"If there is still no room, all further clients are counted together as one.",
+		Doc: "Maximum number of clients whose usage is tracked for each kind of quota, at about 700 bytes each. " +
+			"A further client replaces one whose usage is then forgotten: idle clients first, and throttled ones last. " +
+			"The log warns if that hits clients that were active within the quota window.",
 	},
 	{
 		Name: "kalda.max.telemetry.clients", Type: Int, Default: "1000", Valid: "0..",

@@ -3,6 +3,7 @@ package meta
 import (
 	"fmt"
 
+	"github.com/kalda/kalda/internal/core/quota"
 	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/format/record"
 )
@@ -109,6 +110,7 @@ func (b *imageBuilder) applySecurityRecord(m record.Metadata) error {
 	switch r := m.(type) {
 	case *record.ClientQuota:
 		b.delta.Quotas = true
+		b.writableQuotaLimits().Apply(r)
 		if r.Remove {
 			writableMap(b, &b.img.quotas).Delete(quotaKey(r))
 		} else {
@@ -134,4 +136,13 @@ func (b *imageBuilder) applySecurityRecord(m record.Metadata) error {
 		return fmt.Errorf("%w: unexpected record type %d", ErrReplay, m.Key())
 	}
 	return nil
+}
+
+// writableQuotaLimits does for the index of quotas what writableMap does for a map.
+func (b *imageBuilder) writableQuotaLimits() *quota.Limits {
+	if _, ok := b.copied[&b.img.quotaLimits]; !ok {
+		b.img.quotaLimits = b.img.quotaLimits.Clone()
+		b.copied[&b.img.quotaLimits] = struct{}{}
+	}
+	return b.img.quotaLimits
 }

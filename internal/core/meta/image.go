@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/core/quota"
 	"github.com/kalda/kalda/internal/core/sortedmap"
 	"github.com/kalda/kalda/internal/format/record"
 )
@@ -24,6 +25,7 @@ type Image struct {
 	collisionKeys *sortedmap.Field[string] // It maps a collisionKey to the topic's name.
 	configs       *sortedmap.Field[*resourceConfig]
 	quotas        *sortedmap.Field[*record.ClientQuota]
+	quotaLimits   *quota.Limits
 	acls          *sortedmap.Field[*record.AccessControlEntry]
 	aclIndex      *acl.Index
 	scram         *sortedmap.Field[*record.UserScramCredential]
@@ -60,6 +62,7 @@ func Empty() *Image {
 		collisionKeys: &sortedmap.Field[string]{},
 		configs:       &sortedmap.Field[*resourceConfig]{},
 		quotas:        &sortedmap.Field[*record.ClientQuota]{},
+		quotaLimits:   new(quota.Limits),
 		acls:          &sortedmap.Field[*record.AccessControlEntry]{},
 		aclIndex:      new(acl.Index),
 		scram:         &sortedmap.Field[*record.UserScramCredential]{},
@@ -174,6 +177,9 @@ func (i *Image) NextProducerID() int64 { return i.nextProducerID }
 
 // Quotas returns the client quotas.
 func (i *Image) Quotas() iter.Seq[*record.ClientQuota] { return sortedmap.Of(i.quotas).Values() }
+
+// QuotaLimits returns the client quotas, indexed for their enforcement. They must not be changed.
+func (i *Image) QuotaLimits() *quota.Limits { return i.quotaLimits }
 
 // ACLs returns the access control entries in order of id.
 func (i *Image) ACLs() iter.Seq[*record.AccessControlEntry] { return sortedmap.Of(i.acls).Values() }

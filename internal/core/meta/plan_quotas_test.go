@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/quota"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
 )
@@ -112,7 +113,12 @@ func TestAlterQuotasOfOneEntity(t *testing.T) {
 	if img.Offset != before {
 		t.Error("records were written although nothing changed")
 	}
+	earlier := img
 	plan(meta.QuotaChange{Entity: u, Ops: []meta.QuotaOp{{Key: rate, Remove: true}}})
+	old, _, _ := earlier.QuotaLimits().Find(quota.Produce, "u", "")
+	if _, _, ok := img.QuotaLimits().Find(quota.Produce, "u", ""); ok || old != 10 {
+		t.Errorf("the removed quota applies: %t, and is %v in the earlier image; want false and 10", ok, old)
+	}
 	if got := quotas(); len(got) != 1 {
 		t.Errorf("after the removal: %v", got)
 	}

@@ -15,41 +15,71 @@ type Window struct {
 	NoInitialBurst bool
 }
 
-func (w Window) length() time.Duration { return time.Duration(w.Samples) * w.SampleLength }
+// Length returns the time that all samples cover.
+func (w Window) Length() time.Duration { return time.Duration(w.Samples) * w.SampleLength }
 
-// usage holds the samples of one Account.
-type usage struct {
-	start   []time.Time // when each sample began
-	sum     []float64
-	current int // the index of the current sample
-	last    time.Time
+// Normalized returns w with at least two samples, which last a second unless w gives their length.
+func (w Window) Normalized() Window {
+	w.Samples = max(w.Samples, 2)
+	if w.SampleLength <= 0 {
+		w.SampleLength = time.Second
+	}
+	return w
 }
 
-func newUsage(w Window, now time.Time) *usage {
-	a := &usage{start: make([]time.Time, w.Samples), sum: make([]float64, w.Samples)}
+// Usage holds the samples of one Account. Its methods must get the Window that NewUsage got.
+type Usage struct {
+	start     []time.Time // when each sample began
+	sum       []float64
+	current   int // the index of the current sample
+	busyUntil time.Time
+}
+
+// NewUsage returns the usage of a new account. w must be normalized.
+func NewUsage(w Window, now time.Time) *Usage {
+	a := &Usage{start: make([]time.Time, w.Samples), sum: make([]float64, w.Samples), busyUntil: now}
 	for i := range a.start {
 		a.start[i] = now
 	}
 	return a
 }
 
+// Record adds n, and returns how long the client has to wait for its rate to fall to limit.
+func (a *Usage) Record(w Window, n, limit float64, now time.Time) time.Duration {
+	a.add(w, now, n)
+	rate, over := a.rate(w, now)
+	if rate <= limit {
+		a.busyUntil = now
+		return 0
+	}
+	delay := time.Duration(math.MaxInt32) * time.Millisecond // the largest throttle_time_ms
+	if ms := math.Round((rate - limit) / limit * float64(over.Milliseconds())); limit > 0 && ms < math.MaxInt32 {
+		delay = time.Duration(ms) * time.Millisecond
+	}
+	a.busyUntil = now.Add(min(delay, w.Length())) // The samples expire after a window, whatever the delay.
+	return delay
+}
+
+// Unrecord takes back n that Record has added, for bytes that are not sent after all.
+func (a *Usage) Unrecord(w Window, n float64, now time.Time) { a.add(w, now, -n) }
+
+// BusyUntil returns the time that Slots.Add asks for.
+func (a *Usage) BusyUntil() time.Time { return a.busyUntil }
+
 // add records usage at a time. It begins a new sample first if the current one is over.
-func (a *usage) add(w Window, now time.Time, n float64) {
+func (a *Usage) add(w Window, now time.Time, n float64) {
 	if now.Sub(a.start[a.current]) >= w.SampleLength {
 		a.current = (a.current + 1) % len(a.sum)
 		a.start[a.current], a.sum[a.current] = now, 0
 	}
 	a.sum[a.current] += n
-	if now.After(a.last) {
-		a.last = now
-	}
 }
 
 // rate returns the usage per second, and the period that it is measured over.
-func (a *usage) rate(w Window, now time.Time) (float64, time.Duration) {
+func (a *Usage) rate(w Window, now time.Time) (float64, time.Duration) {
 	oldest, total := now, 0.0
 	for i := range a.sum {
-		if now.Sub(a.start[i]) >= w.length() {
+		if now.Sub(a.start[i]) >= w.Length() {
 			a.start[i], a.sum[i] = now, 0
 		}
 		total += a.sum[i]
@@ -71,39 +101,24 @@ func (a *usage) rate(w Window, now time.Time) (float64, time.Duration) {
 
 // Meter measures the usage of one Kind. Use NewMeter to create one.
 type Meter struct {
-	w           Window
-	maxDelay    time.Duration
-	maxAccounts int
+	w        Window
+	maxDelay time.Duration
 
-	accounts map[Account]*usage
-	sweptAt  time.Time // when idle accounts were last removed
+	accounts map[Account]*Usage
+	slots    Slots[Account]
 }
 
-// NewMeter returns a Meter that tracks at most clients accounts. Further clients share one account. maxDelay
-// caps the delays, unless it is zero, as it is for byte rates.
+// NewMeter returns a Meter that tracks at most clients accounts; see Slots. maxDelay caps the delays, unless
+// it is zero, as it is for byte rates.
 func NewMeter(w Window, maxDelay time.Duration, clients int) *Meter {
-	w.Samples = max(w.Samples, 2)
-	if w.SampleLength <= 0 {
-		w.SampleLength = time.Second
+	return &Meter{
+		w: w.Normalized(), maxDelay: maxDelay, accounts: map[Account]*Usage{}, slots: Slots[Account]{Max: clients},
 	}
-	return &Meter{w: w, maxDelay: maxDelay, maxAccounts: max(clients, 1), accounts: map[Account]*usage{}}
 }
-
-// Window returns the window that the meter measures over.
-func (m *Meter) Window() Window { return m.w }
 
 // Record adds n to an account, and returns how long its client has to wait for its rate to fall to limit.
 func (m *Meter) Record(account Account, n, limit float64, now time.Time) time.Duration {
-	a := m.usageOf(account, now)
-	a.add(m.w, now, n)
-	rate, over := a.rate(m.w, now)
-	if rate <= limit {
-		return 0
-	}
-	delay := time.Duration(math.MaxInt32) * time.Millisecond // the largest throttle_time_ms
-	if ms := math.Round((rate - limit) / limit * float64(over.Milliseconds())); limit > 0 && ms < math.MaxInt32 {
-		delay = time.Duration(ms) * time.Millisecond
-	}
+	delay := m.usageOf(account, now).Record(m.w, n, limit, now)
 	if m.maxDelay > 0 {
 		delay = min(delay, m.maxDelay)
 	}
@@ -112,36 +127,19 @@ func (m *Meter) Record(account Account, n, limit float64, now time.Time) time.Du
 
 // Unrecord takes back n that Record has added, for bytes that are not sent after all.
 func (m *Meter) Unrecord(account Account, n float64, now time.Time) {
-	a := m.usageOf(account, now)
-	a.add(m.w, now, -n)
+	m.usageOf(account, now).Unrecord(m.w, n, now)
 }
 
-// Len returns the number of tracked accounts.
-func (m *Meter) Len() int {
-	return len(m.accounts)
-}
-
-// usageOf finds or creates the usage of an account. An account that was idle for a whole window equals a new
-// one, so it is removed when room is needed.
-func (m *Meter) usageOf(account Account, now time.Time) *usage {
+// usageOf finds or creates the usage of an account.
+func (m *Meter) usageOf(account Account, now time.Time) *Usage {
 	if a := m.accounts[account]; a != nil {
 		return a
 	}
-	if len(m.accounts) >= m.maxAccounts && now.Sub(m.sweptAt) >= m.w.SampleLength {
-		m.sweptAt = now
-		for k, a := range m.accounts {
-			if now.Sub(a.last) >= m.w.length() {
-				delete(m.accounts, k)
-			}
-		}
+	evicted, ok := m.slots.Add(account, func(other Account) time.Time { return m.accounts[other].busyUntil })
+	if ok {
+		delete(m.accounts, evicted)
 	}
-	if len(m.accounts) >= m.maxAccounts {
-		account = Account{}
-		if a := m.accounts[account]; a != nil {
-			return a
-		}
-	}
-	a := newUsage(m.w, now)
+	a := NewUsage(m.w, now)
 	m.accounts[account] = a
 	return a
 }

@@ -3,7 +3,6 @@ package quota
 import (
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"testing"
 	"time"
 
@@ -160,12 +159,12 @@ func TestAccountsAreBounded(t *testing.T) {
 		tokens.Take(Account{Client: fmt.Sprint(i)}, 1, 1000, true, now)
 		now = now.Add(10 * time.Millisecond)
 	}
-	if len(m.accounts) > 101 || len(tokens.buckets) > 101 {
+	if len(m.accounts) > 100 || len(tokens.buckets) > 100 {
 		t.Errorf("%d accounts, %d buckets", len(m.accounts), len(tokens.buckets))
 	}
 }
 
-// Only an account that has been idle for a whole window is removed.
+// An idle account is removed before a busy one.
 func TestBusyAccountsAreKept(t *testing.T) {
 	m := NewMeter(Window{Samples: 11, SampleLength: time.Second}, 0, 2)
 	m.Record(Account{Client: "busy"}, 1e6, 1000, t0)
@@ -208,12 +207,24 @@ func TestLimitsFromRecords(t *testing.T) {
 	entity := func(kind string, name *string) []record.QuotaEntity {
 		return []record.QuotaEntity{{Type: kind, Name: name}}
 	}
-	l := FromRecords(slices.Values([]*record.ClientQuota{
+	records := []*record.ClientQuota{
 		{Entity: entity("user", new("u")), Name: "producer_byte_rate", Value: 7},
 		{Entity: entity("ip", nil), Name: "connection_creation_rate", Value: 3},
 		{Entity: entity("ip", new("10.0.0.1")), Name: "connection_creation_rate", Value: 5},
 		{Entity: entity("user", nil), Name: "of_the_future", Value: 1},
-	}))
+		{Entity: entity("client-id", new("c")), Name: "consumer_byte_rate", Value: 1},
+	}
+	l := new(Limits)
+	for _, r := range records {
+		l.Apply(r)
+	}
+	none := l.Clone() // Changes of the clone must not show in l.
+	for _, r := range records {
+		none.Apply(&record.ClientQuota{Entity: r.Entity, Name: r.Name, Remove: true})
+	}
+	if !none.IsEmpty() || l.IsEmpty() {
+		t.Errorf("IsEmpty() = %t after all removals, and %t before them", none.IsEmpty(), l.IsEmpty())
+	}
 	if limit, account, ok := l.Find(Produce, "u", "c"); !ok || limit != 7 || account != (Account{User: "u"}) {
 		t.Errorf("%v %v %t", limit, account, ok)
 	}
@@ -222,8 +233,54 @@ func TestLimitsFromRecords(t *testing.T) {
 			t.Errorf("%s: %v %t, want %v", ip, limit, ok, want)
 		}
 	}
-	none := FromRecords(slices.Values([]*record.ClientQuota{}))
 	if _, ok := none.ConnectionRate("10.0.0.1"); ok || none.HasKind(Connections) || !l.HasKind(Connections) {
 		t.Error("limits without records")
+	}
+}
+
+func TestAFullTableChargesNoClientForOthersAndKeepsThrottledOnes(t *testing.T) {
+	w := Window{Samples: 11, SampleLength: time.Second}
+	m, tokens := NewMeter(w, 0, 50), NewTokenBuckets(w, 50)
+	greedy := Account{User: "greedy"}
+	m.Record(greedy, 1e6, 1000, t0)
+	tokens.Take(greedy, 1e6, 1000, true, t0)
+	now := t0.Add(time.Second)
+	for i := range 1000 {
+		account := Account{Client: fmt.Sprint(i)}
+		wait, _ := tokens.Take(account, 5000, 1000, true, now)
+		if delay := m.Record(account, 5000, 1000, now); delay > 0 || wait > 0 {
+			t.Fatalf("client %d is within its quota, and got the delays %v and %v", i, delay, wait)
+		}
+	}
+	if _, ok := tokens.Take(greedy, 1, 1000, true, now); ok || m.Record(greedy, 0, 1000, now) == 0 {
+		t.Error("other clients made the table forget a throttled one")
+	}
+}
+
+func TestGrowth_AnEvictionLooksAtFewAccounts(t *testing.T) {
+	for _, size := range []int{100, 1000} {
+		slots, looks := Slots[int]{Max: size}, 0
+		for i := range size + 1 {
+			slots.Add(i, func(int) time.Time {
+				looks++
+				return t0
+			})
+		}
+		if looks != evictionSamples {
+			t.Errorf("an eviction among %d accounts looked at %d; want %d", size, looks, evictionSamples)
+		}
+	}
+}
+
+func TestGrowth_ChangingOneQuota(t *testing.T) {
+	allocations := func(users int) float64 {
+		l := new(Limits)
+		for i := range users {
+			l.Set([]Part{{User, new(fmt.Sprint(i))}}, "producer_byte_rate", 1)
+		}
+		return testing.AllocsPerRun(5, func() { l.Clone().Set([]Part{{User, new("7")}}, "producer_byte_rate", 2) })
+	}
+	if small, large := allocations(1000), allocations(10_000); large > 2*small {
+		t.Errorf("a change allocates %v times among 1,000 quotas, and %v times among 10,000", small, large)
 	}
 }

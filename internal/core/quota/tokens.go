@@ -8,11 +8,9 @@ import (
 // TokenBuckets holds one token bucket for each account (KIP-599). A bucket fills at limit tokens a second, up
 // to the amount of a whole window. A client is throttled while its bucket is overdrawn.
 type TokenBuckets struct {
-	w          Window
-	maxBuckets int
-
+	w       Window
 	buckets map[Account]*bucket
-	sweptAt time.Time
+	slots   Slots[Account]
 }
 
 type bucket struct {
@@ -21,13 +19,9 @@ type bucket struct {
 	last   time.Time
 }
 
-// NewTokenBuckets returns TokenBuckets that track at most clients accounts. Further clients share one bucket.
+// NewTokenBuckets returns TokenBuckets that track at most clients accounts; see Slots.
 func NewTokenBuckets(w Window, clients int) *TokenBuckets {
-	w.Samples = max(w.Samples, 2)
-	if w.SampleLength <= 0 {
-		w.SampleLength = time.Second
-	}
-	return &TokenBuckets{w: w, maxBuckets: max(clients, 1), buckets: map[Account]*bucket{}}
+	return &TokenBuckets{w: w.Normalized(), buckets: map[Account]*bucket{}, slots: Slots[Account]{Max: clients}}
 }
 
 // Take takes n tokens from an account's bucket. If strict is set and the bucket is overdrawn, it takes none
@@ -43,7 +37,7 @@ func (t *TokenBuckets) Take(
 	return b.wait(), true
 }
 
-func (t *TokenBuckets) burst(limit float64) float64 { return limit * t.w.length().Seconds() }
+func (t *TokenBuckets) burst(limit float64) float64 { return limit * t.w.Length().Seconds() }
 
 func (b *bucket) wait() time.Duration {
 	if b.tokens >= 0 {
@@ -56,23 +50,17 @@ func (b *bucket) wait() time.Duration {
 	return time.Duration(ms) * time.Millisecond
 }
 
+func (t *TokenBuckets) busyUntil(account Account) time.Time {
+	b := t.buckets[account]
+	return b.last.Add(b.wait())
+}
+
 func (t *TokenBuckets) bucket(account Account, limit float64, now time.Time) *bucket {
 	b := t.buckets[account]
 	if b == nil {
-		if len(t.buckets) >= t.maxBuckets && now.Sub(t.sweptAt) >= t.w.SampleLength {
-			t.sweptAt = now
-			for k, b := range t.buckets {
-				if now.Sub(b.last) >= t.w.length() && b.tokens+b.limit*now.Sub(b.last).Seconds() >= t.burst(b.limit) {
-					delete(t.buckets, k) // A full bucket equals a new one.
-				}
-			}
+		if evicted, ok := t.slots.Add(account, t.busyUntil); ok {
+			delete(t.buckets, evicted)
 		}
-		if len(t.buckets) >= t.maxBuckets {
-			account = Account{}
-			b = t.buckets[account]
-		}
-	}
-	if b == nil {
 		b = &bucket{limit: limit, tokens: t.burst(limit), last: now}
 		t.buckets[account] = b
 		return b

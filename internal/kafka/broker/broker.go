@@ -75,7 +75,7 @@ func New(cfg Config) (*Broker, error) {
 		NodeID: cfg.NodeID, Image: b.Image, Forward: cfg.Forward.Forward, Stop: b.stop,
 		Blocks: &b.metrics.ProducerIDBlocks, Log: b.log,
 	}
-	b.state.Quotas.Init(cfg.QuotaWindow, cfg.Node.Int(setting.KaldaMaxQuotaClients), cfg.Now)
+	b.state.Quotas.Init(cfg.QuotaWindow, cfg.Node.Int(setting.KaldaMaxQuotaClients), cfg.Now, b.log)
 	b.telemetry.Init(cfg.MaxTelemetryClients, cfg.Node.Int(setting.TelemetryMaxBytes), cfg.Now)
 	b.settings = dynconfig.Settings{
 		NodeID: cfg.NodeID, Node: cfg.Node, Image: b.Image, LogDirs: b.LogDirs, Logs: cfg.Logs, Log: cfg.Log,

@@ -3,8 +3,8 @@
 package clientquota
 
 import (
+	"log/slog"
 	"net/netip"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -20,31 +20,32 @@ import (
 type Manager struct {
 	limits atomic.Pointer[quota.Limits] // nil when there are none
 	now    func() time.Time
-	meters [quota.Connections + 1]lockedMeter // by quota.Kind; only the controller measures quota.Mutation
-}
-
-// lockedMeter makes a quota.Meter safe for concurrent use. Only clients that have a quota take its lock.
-type lockedMeter struct {
-	mu sync.Mutex
-	*quota.Meter
+	meters [quota.Connections + 1]meter // by quota.Kind; only the controller measures quota.Mutation
 }
 
 // Init prepares a Manager that measures rates over the window w, and tracks at most maxClients clients for
 // each kind of quota.
-func (q *Manager) Init(w quota.Window, maxClients int, now func() time.Time) {
+func (q *Manager) Init(w quota.Window, maxClients int, now func() time.Time, log *slog.Logger) {
 	q.now = now
-	q.meters[quota.Produce].Meter = quota.NewMeter(w, 0, maxClients)
-	q.meters[quota.Fetch].Meter = quota.NewMeter(w, 0, maxClients)
+	for kind := range q.meters {
+		m := &q.meters[kind]
+		m.window, m.slots.Max, m.log = w.Normalized(), maxClients, log.With("quota", quota.Keys[kind])
+	}
 	// As in Apache Kafka, the throttle time of these two kinds is at most quota.window.size.seconds.
-	q.meters[quota.Request].Meter = quota.NewMeter(w, w.SampleLength, maxClients)
-	q.meters[quota.Connections].Meter = quota.NewMeter(w, w.SampleLength, maxClients)
+	q.meters[quota.Request].maxDelay = w.SampleLength
+	q.meters[quota.Connections].maxDelay = w.SampleLength
 }
 
-// ApplyImage loads the quotas of an image, if d says that they changed.
+// ApplyImage takes over the quotas of an image, if d says that they changed.
 func (q *Manager) ApplyImage(img *meta.Image, d *meta.Delta) {
-	if d.Snapshot || d.Quotas {
-		q.limits.Store(quota.FromRecords(img.Quotas()))
+	if !d.Snapshot && !d.Quotas {
+		return
 	}
+	limits := img.QuotaLimits()
+	if limits.IsEmpty() {
+		limits = nil
+	}
+	q.limits.Store(limits)
 }
 
 // charge counts n bytes, or n units of request time, against the quota of r's client. It returns the throttle
@@ -54,19 +55,13 @@ func (q *Manager) charge(kind quota.Kind, r *wire.Request, n float64) time.Durat
 	if !ok {
 		return 0
 	}
-	m := &q.meters[kind]
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.Record(account, n, limit, q.now())
+	return q.meters[kind].record(account, n, limit, q.now())
 }
 
 // refund undoes charge.
 func (q *Manager) refund(kind quota.Kind, r *wire.Request, n float64) {
 	if _, account, ok := q.limits.Load().Find(kind, r.Conn.QuotaUser(), r.ClientID); ok {
-		m := &q.meters[kind]
-		m.mu.Lock()
-		m.Unrecord(account, n, q.now())
-		m.mu.Unlock()
+		q.meters[kind].unrecord(account, n, q.now())
 	}
 }
 
@@ -81,7 +76,7 @@ func (q *Manager) MaxFetchBytes(r *wire.Request) (int, bool) {
 	if !ok {
 		return 0, false
 	}
-	w := q.meters[quota.Fetch].Window()
+	w := q.meters[quota.Fetch].window
 	n := limit * float64(w.Samples-1) * w.SampleLength.Seconds()
 	return int(min(n, 1<<31-1)), true
 }
@@ -121,12 +116,10 @@ func (q *Manager) RecordConnection(from netip.Addr) time.Duration {
 		return 0
 	}
 	m := &q.meters[quota.Connections]
-	m.mu.Lock()
-	defer m.mu.Unlock()
 	account, now := quota.Account{Client: ip}, q.now()
-	d := m.Record(account, 1, limit, now)
+	d := m.record(account, 1, limit, now)
 	if d > 0 {
-		m.Unrecord(account, 1, now)
+		m.unrecord(account, 1, now)
 	}
 	return d
 }

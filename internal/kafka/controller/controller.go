@@ -50,9 +50,7 @@ func New(cfg Config, publish Publish) *Controller {
 	c.mutationBuckets = quota.NewTokenBuckets(
 		quota.Window{Samples: cfg.QuotaSamples, SampleLength: cfg.QuotaWindow}, cfg.QuotaClients)
 	c.Loader = NewLoader(func(img *meta.Image, d *meta.Delta) {
-		if d.Snapshot || d.Quotas {
-			c.quotaLimits = quota.FromRecords(img.Quotas())
-		}
+		c.quotaLimits = img.QuotaLimits()
 		publish(img, d)
 	}, cfg.Fault, cfg.Logger)
 	return c

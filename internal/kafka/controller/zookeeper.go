@@ -6,7 +6,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/core/quota"
 	"github.com/kalda/kalda/internal/quorum"
 )
 
@@ -15,7 +14,7 @@ import (
 
 // Reset replaces the state of a controller that does not lead with an image read from the store.
 func (c *Controller) Reset(img *meta.Image) {
-	c.committed, c.quotaLimits = img, quota.FromRecords(img.Quotas())
+	c.committed, c.quotaLimits = img, img.QuotaLimits()
 	c.replayed = true
 	c.published.Store(img)
 }

@@ -27,7 +27,7 @@ func newFetchQuota(cfg *Config) *fetchQuota {
 func (q *fetchQuota) fetch(
 	user string, req *kmsg.FetchRequest, resp *kmsg.FetchResponse, send func() error,
 ) error {
-	limit, account, limited := quota.FromRecords(q.cfg.Image().Quotas()).Find(quota.Fetch, user, clientID)
+	limit, account, limited := q.cfg.Image().QuotaLimits().Find(quota.Fetch, user, clientID)
 	if !limited {
 		return send()
 	}

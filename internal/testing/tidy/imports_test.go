@@ -69,7 +69,7 @@ var importRules = []rule{
 	{dir: "internal/core/ztree", ours: coreBase, std: pureStd, libs: []string{btree}},
 	{dir: "internal/core/acl", ours: coreBase, std: append([]string{"net/netip"}, pureStd...)},
 	{dir: "internal/core/setup", ours: coreBase, std: append([]string{"net/netip"}, pureStd...)},
-	{dir: "internal/core/meta", ours: coreBaseAnd("internal/core/acl"), std: pureStd},
+	{dir: "internal/core/meta", ours: coreBaseAnd("internal/core/acl", "internal/core/quota"), std: pureStd},
 	{dir: "internal/core/group", ours: coreBaseAnd("internal/core/meta", "internal/core/spread", "internal/core/streams"), std: pureStd},
 	{dir: "internal/core/streams", ours: coreBaseAnd("internal/core/spread"), std: pureStd},
 	{dir: "internal/core/health", ours: coreBaseAnd("internal/core/meta"), std: pureStd},
