@@ -131,7 +131,7 @@ func (n *Node) report() *health.Report {
 		SyncsWrites: n.cfg.String(setting.KaldaDurability) == "sync",
 		Settings:    healthquery.SettingsOf(n.cfg, n.dynamic()),
 		Rack:        n.cfg.String(setting.BrokerRack), IsController: n.cfg.Controller,
-		ExportsFindings: n.cfg.HTTPListener != "",
+		ExportsFindings: n.cfg.HTTPListener != "" && !n.observer.collector.MissesSelf(),
 	}
 	if err := n.Ready(); err != nil {
 		r.NotReady = err.Error()

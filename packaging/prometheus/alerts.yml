@@ -1,7 +1,7 @@
 # Alert rules for Kalda. They expect one scrape job for each Kafka cluster or ZooKeeper ensemble.
 #
 # The nodes judge health, and export each finding as kalda_health_finding. These rules only say how long a finding may last.
-# Every node reports the whole cluster, hence "max by". A symptom that stops clients has an alert beside that of its cause.
+# Several nodes report each finding, hence "max by". A symptom that stops clients has an alert beside that of its cause.
 #
 # Routes and silences match labels, so an alert keeps every label that a release has given it. kalda_node_info adds the instance to
 # a node's finding. Plain metrics stand in where a target has no findings: before Kalda 0.4, and on ZooKeeper's metricsProvider port.
@@ -356,7 +356,7 @@ groups:
           unless on (job, consumergroup, topic) kalda_consumergroup_topic_left == 1
           or
           max by (job, consumergroup, topic) (kafka_consumergroup_lag_seconds) > 300
-          and on (job, consumergroup, topic) changes(kafka_consumergroup_current_offset_sum[30m]) > 1
+          and on (job, consumergroup, topic) changes(kafka_consumergroup_current_offset_sum[10m]) > 0
           unless on (job, consumergroup) max_over_time(kafka_consumergroup_members[30m]) > 0
         for: 10m
         labels: {severity: warning}

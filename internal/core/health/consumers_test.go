@@ -141,13 +141,3 @@ func TestAShortenedGroupKeepsEachState(t *testing.T) {
 		}
 	}
 }
-
-func TestALinkToAnUnexaminedBrokerIsNotJudged(t *testing.T) {
-	for contact, want := range map[Contact]int{Answered: 1, LeftToOthers: 0} {
-		report := &Report{ID: 1, BrokenLinks: []BrokenLink{{To: 2, Addr: "k2:9092", Failure: "timed out"}}}
-		c := &Cluster{Brokers: []*Broker{{ID: 1, Report: report}, {ID: 2, Contact: contact}}}
-		if found := c.Findings(nil); len(found) != want {
-			t.Errorf("with contact %d, Findings() = %v; want %d", contact, found, want)
-		}
-	}
-}

@@ -37,9 +37,7 @@ func (e *evaluation) collectLinks() *linkGraph {
 			continue
 		}
 		for _, link := range b.Report.BrokenLinks {
-			to := e.Broker(link.To)
-			mayBeExplained := e.nodeFaults[link.To] != nil || to != nil && to.Contact == LeftToOthers
-			if !mayBeExplained {
+			if e.nodeFaults[link.To] == nil { // Otherwise that fault explains it.
 				g.addFailure(b.ID, link)
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -30,8 +31,12 @@ type Collector struct {
 	Self     meta.NodeID
 	Memory   memory.Limit
 
-	groups groupSurveys
+	groups     groupSurveys
+	missesSelf atomic.Bool
 }
+
+// MissesSelf reports whether the node did not answer its own last call. It cannot examine its groups then.
+func (k *Collector) MissesSelf() bool { return k.missesSelf.Load() }
 
 // Collect adds the nodes' own answers to a cluster's metadata.
 func (k *Collector) Collect(ctx context.Context, c *health.Cluster) {

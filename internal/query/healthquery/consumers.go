@@ -37,6 +37,7 @@ func (k *Collector) observeConsumers(
 	ctx context.Context, c *health.Cluster, coordinators map[meta.NodeID]bool,
 ) {
 	if began := time.Now(); !began.Before(k.groups.next) {
+		k.groups.forgetIfStale(began)
 		k.groups.failure = ""
 		isWanted := func(id meta.NodeID) bool { return coordinators == nil || coordinators[id] }
 		if err := k.surveyGroups(ctx, c, isWanted); err != nil {

@@ -19,6 +19,14 @@ type groupSurveys struct {
 	isWhole   bool                    // Some survey has reached the last group.
 }
 
+// forgetIfStale begins anew if nobody has asked for long. One survey may renew only a part of the groups.
+func (s *groupSurveys) forgetIfStale(now time.Time) {
+	const maxOverdue = 10 * time.Minute
+	if now.Sub(s.next) > maxOverdue {
+		*s = groupSurveys{}
+	}
+}
+
 func (s *groupSurveys) forget(name string) {
 	s.positions -= len(s.troubled[name].Positions)
 	delete(s.troubled, name)

@@ -13,12 +13,8 @@ import (
 // few brokers by id, in a ring, and the groups that it coordinates. Together they cover the cluster, and
 // several of them see each broker from outside.
 
-const (
-	// neighbours is how many other brokers a scrape examines.
-	neighbours = 4
-	// maxSuspects bounds the further brokers that it examines because a neighbour cannot reach them.
-	maxSuspects = 3
-)
+// neighbours is how many other brokers a scrape examines while all calls work.
+const neighbours = 4
 
 // observeBrokers asks the running brokers, or only this node's share of them. It returns those whose groups
 // are this collector's to examine, or nil for all groups.
@@ -37,6 +33,8 @@ func (k *Collector) observeBrokers(ctx context.Context, c *health.Cluster) map[m
 		return nil
 	}
 	examineShare(k.Self, ring, observe)
+	self := c.Broker(k.Self)
+	k.missesSelf.Store(self != nil && !hasAnswered(self))
 	return coveredCoordinators(k.Self, ring)
 }
 
@@ -63,29 +61,20 @@ func examineShare(self meta.NodeID, ring []*health.Broker, observe func([]*healt
 	near, far := ring[:count], ring[count:]
 	observe(near)
 	continuesRing := func(b *health.Broker) bool { return b.ID != self && exportsFindings(b) }
-	if !slices.ContainsFunc(near, continuesRing) { // They are down, or Apache's.
+	endsRing := !slices.ContainsFunc(near, continuesRing) // They are down, or Apache's.
+	// Which end of a broken link is to blame depends on the links of all brokers.
+	if endsRing || slices.ContainsFunc(near, hasFailedCall) {
 		observe(far)
 		return
 	}
-	// A fault of a broker's own may explain why a neighbour cannot reach it.
-	unreached := map[meta.NodeID]bool{}
-	for _, b := range near {
-		if b.Report == nil {
-			continue
-		}
-		for _, link := range b.Report.BrokenLinks {
-			unreached[link.To] = true
-		}
-	}
-	var suspects []*health.Broker
 	for _, b := range far {
-		if unreached[b.ID] && len(suspects) < maxSuspects {
-			suspects = append(suspects, b)
-		} else {
-			b.Contact = health.LeftToOthers
-		}
+		b.Contact = health.LeftToOthers
 	}
-	observe(suspects)
+}
+
+// hasFailedCall reports whether a call to a broker, or one of its own, has failed.
+func hasFailedCall(b *health.Broker) bool {
+	return b.Failure != "" || b.Report != nil && len(b.Report.BrokenLinks) > 0
 }
 
 func exportsFindings(b *health.Broker) bool { return b.Report != nil && b.Report.ExportsFindings }

@@ -71,10 +71,10 @@ func TestScrapesTogetherCoverAMixedCluster(t *testing.T) {
 	}
 }
 
-func TestAScrapeAsksTheBrokerThatANeighbourCannotReach(t *testing.T) {
+func TestAScrapeAsksAllOnceANeighbourHasABrokenLink(t *testing.T) {
 	reports := kaldaReports(30)
 	reports[2].BrokenLinks = []health.BrokenLink{{To: 20}}
-	if asked, _ := scrapeAs(0, reports); len(asked) != 6 || !asked[20] {
-		t.Errorf("node 0 asks %v; want its neighbours and broker 20", asked)
+	if asked, _ := scrapeAs(0, reports); len(asked) != 30 {
+		t.Errorf("node 0 asks %v; want all", asked)
 	}
 }

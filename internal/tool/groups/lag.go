@@ -57,7 +57,8 @@ func showLag(env *cli.Env, o *opt.Options) error {
 	if err != nil {
 		return errors.New(java.Message(err, "listTopics"))
 	}
-	cluster, err := kafkaquery.ForClient(md, func(id int32) kmsg.Requestor { return client.Broker(int(id)) })
+	brokers := withoutRetries(func(id int32) kmsg.Requestor { return client.Broker(int(id)) })
+	cluster, err := kafkaquery.ForClient(md, brokers)
 	if err != nil {
 		return err
 	}
