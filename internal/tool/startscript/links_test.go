@@ -1,12 +1,35 @@
 package startscript
 
 import (
+	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"testing"
 )
 
+// inOwnInstallation reports whether the test runs in a copy of the test binary with a folder of its own. If not,
+// it runs the test in one. go test keeps all packages' binaries in one folder, in which others create logs.
+func inOwnInstallation(t *testing.T) bool {
+	const name = "own-installation.test"
+	if filepath.Base(Executable()) == name {
+		return true
+	}
+	binary, err := os.ReadFile(Executable())
+	path := filepath.Join(t.TempDir(), "bin", name)
+	if err := errors.Join(err, os.Mkdir(filepath.Dir(path), 0o700), os.WriteFile(path, binary, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := exec.CommandContext(t.Context(), path, "-test.run=^"+t.Name()+"$").CombinedOutput(); err != nil {
+		t.Errorf("%v: %s", err, out)
+	}
+	return false
+}
+
 func TestALinkUsesItsOwnInstallation(t *testing.T) {
+	if !inOwnInstallation(t) {
+		return
+	}
 	t.Chdir(t.TempDir())
 	for _, path := range []string{"z/bin/README", "z/conf/java.env", "z/logs/old"} {
 		writeFile(t, path, "")
