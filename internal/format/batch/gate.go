@@ -65,7 +65,7 @@ type reservation struct {
 
 // release gives back the reservation and the buffer that it stands for.
 func (r reservation) release(buf *[]byte) {
-	if cap(*buf) <= maxPooledBufferSize {
+	if cap(*buf) <= maxPooledBufferSize+spareBytes {
 		r.gate.buffers.Put(buf)
 	}
 	r.from.release(r.amount)

@@ -162,6 +162,9 @@ func (f *lz4Frame) decodeBlock(dst []byte, start int, block []byte, raw bool) ([
 	}
 	maxSize := min(f.maxBlockSize, lz4HighestRatio*len(block)) // what a block of that size can grow to
 	at := len(dst)
+	if at == 0 && cap(dst) < maxSize {
+		dst = make([]byte, 0, maxSize) // Grow would round a block of 4 MiB up to a size that is not pooled.
+	}
 	dst = slices.Grow(dst, maxSize)
 	var dict []byte
 	if f.flags&lz4FlagIndependent == 0 {
