@@ -180,7 +180,13 @@ func (b *backupRun) checkBase(ctx context.Context) error {
 	if b.manifest.AbsentPacks == b.base.AbsentPacks {
 		return nil
 	}
-	coverage, err := b.surveyBase(ctx)
+	coverage := backup.Coverage{}
+	err := b.repo.scan(ctx, b.base, noChunks, func(p pack) error {
+		for _, e := range p.entries {
+			coverage.Add(e.Chunk)
+		}
+		return b.renewLease(ctx)
+	})
 	if errors.Is(err, objectstore.ErrArchived) {
 		b.repo.noticef("the packs of earlier backups were not checked: %v", err)
 		b.manifest.AbsentPacks = b.base.AbsentPacks // The next backup tries again.
@@ -198,37 +204,6 @@ func (b *backupRun) checkBase(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// errNothingLost ends the scan of surveyBase.
-var errNothingLost = errors.New("the absent packs hold nothing that is needed")
-
-// surveyBase returns what the store holds of the base, for backup.Judge. It returns nil as soon as the
-// indexes show that the base needs no absent pack. If it meets damage before that, it reads all indexes.
-func (b *backupRun) surveyBase(ctx context.Context) (backup.Coverage, error) {
-	listing := b.repo.newPackListing()
-	if err := listing.refresh(ctx); err != nil {
-		return nil, err
-	}
-	lastAbsent := listing.packs.lastAbsent(b.base.Increments)
-	coverage, unlocated := backup.Coverage{}, backup.NewUnlocated(b.base)
-	metDamage := false
-	err := listing.scan(ctx, b.base.Increments, noChunks, func(p pack) error {
-		restIsListed := comparePacks(p.id, lastAbsent) > 0
-		metDamage = metDamage || restIsListed && p.err != nil
-		for _, e := range p.entries {
-			coverage.Add(e.Chunk)
-			unlocated.Add(e.Chunk, restIsListed)
-		}
-		if len(unlocated) == 0 && !metDamage {
-			return errNothingLost
-		}
-		return b.renewLease(ctx)
-	})
-	if errors.Is(err, errNothingLost) {
-		return nil, nil
-	}
-	return coverage, err
 }
 
 // writePacks does all but write the manifest, which it returns.

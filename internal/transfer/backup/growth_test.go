@@ -85,7 +85,9 @@ func TestGrowth_CommandsAfterAPrune(t *testing.T) {
 	var small, large map[string]packCalls
 	run(t, func(r *rig) { small = r.callsAroundAPrune(5) })
 	run(t, func(r *rig) { large = r.callsAroundAPrune(50) })
-	for command, factor := range map[string]int64{"prune": 12, "list": 12, "verify": 12, "backup": 2} {
+	// The first backup after a prune reads every index too, which is how it finds the packs to replace.
+	const factor = 12
+	for _, command := range []string{"prune", "list", "verify", "backup"} {
 		few, many := small[command], large[command]
 		if many.listings > few.listings || many.reads > factor*few.reads {
 			t.Errorf("%s: %+v for 5 backups, %+v for 50; want no more listings, and at most %d times the reads",
@@ -132,5 +134,22 @@ func TestBackup_FindsALostPackFarFromThePrunedOnes(t *testing.T) {
 		r.store.Set(r.find("value-8"), nil)
 		r.backupWith(backup.Options{}, 1)
 		r.mentions(r.problems, "offsets 9 to 9", "copied anew")
+	})
+}
+
+func TestBackup_AfterAPruneFindsATruncatedPack(t *testing.T) {
+	t.Parallel()
+	run(t, func(r *rig) {
+		r.createWithARecord("t")
+		r.backup()
+		r.deleteRecords("t", 1)
+		for i := range 10 {
+			r.write("t", "value-"+strconv.Itoa(i))
+			r.backup()
+		}
+		r.prune()
+		r.store.Set(r.find("value-8"), []byte("x"))
+		r.backupWith(backup.Options{}, 1)
+		r.mentions(r.problems, "copied anew")
 	})
 }

@@ -152,16 +152,6 @@ func (l packList) countAbsent(increments ...backupfile.Increment) (n int) {
 	return n
 }
 
-// lastAbsent returns the last pack that countAbsent counts, or else an id that sorts before all others.
-func (l packList) lastAbsent(increments []backupfile.Increment) (last backupfile.PackID) {
-	for id := range packsOf(increments) {
-		if len(l[id]) == 0 {
-			last = id
-		}
-	}
-	return last
-}
-
 // packsOf iterates over the packs of some increments, in the order in which they were written.
 func packsOf(increments []backupfile.Increment) iter.Seq[backupfile.PackID] {
 	return func(yield func(backupfile.PackID) bool) {
