@@ -1,7 +1,9 @@
 package logdirs
 
 import (
+	"errors"
 	"io"
+	"io/fs"
 	"log/slog"
 	"testing"
 	"testing/synctest"
@@ -24,18 +26,41 @@ func TestDirectoriesOpenSideBySide(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		s, err := Open(Config{
-			FS: slowLocks{vfs.NewMem()}, Paths: []string{"/d1", "/d2", "/d3"},
+			FS: slowLocks{vfs.NewMem()}, Paths: []string{"/d1", "/d2", "/d3", "/d4"},
 			Log: slog.New(slog.DiscardHandler), Metrics: new(Metrics), Now: time.Now,
 			Settings: func() config.Scope { return defaultServerConfig().With(config.Dynamic{}) },
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if took := time.Since(began); took != time.Second {
-			t.Errorf("Open() took %v; want 1s, as one disk does", took)
+		if took := time.Since(began); took != 2*time.Second {
+			t.Errorf("Open() took %v; want 2s: one for the first disk, and one for the others", took)
 		}
 		if err := s.Abandon(); err != nil {
 			t.Fatal(err)
 		}
 	})
+}
+
+func TestALockedFirstDirectoryLeavesTheOthersAlone(t *testing.T) {
+	disk := vfs.NewMem()
+	cfg := Config{
+		FS: disk, Paths: []string{"/d1"},
+		Log: slog.New(slog.DiscardHandler), Metrics: new(Metrics), Now: time.Now,
+		Settings: func() config.Scope { return defaultServerConfig().With(config.Dynamic{}) },
+	}
+	other, err := Open(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg.Paths = []string{"/d1", "/d2"}
+	if _, err := Open(cfg); !errors.Is(err, vfs.ErrLocked) {
+		t.Errorf("Open() = %v; want %v", err, vfs.ErrLocked)
+	}
+	if _, err := disk.Stat("/d2"); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("Stat(/d2) = %v; want that nothing has opened it", err)
+	}
+	if err := other.Abandon(); err != nil {
+		t.Fatal(err)
+	}
 }

@@ -192,13 +192,20 @@ func Open(cfg Config) (*Set, error) {
 	return s, nil
 }
 
-// openDirs opens all directories at the same time, since each may have a journal to replay. It returns their
-// errors in the order of s.dirs.
+// openDirs opens the directories, and returns their errors in the order of s.dirs. Each may have a journal to
+// replay, so they open at the same time. Only the first opens alone: if another process has its lock, the
+// others must keep the markers of their clean shutdown.
 func (s *Set) openDirs() []error {
 	errs := make([]error, len(s.dirs))
 	var wg sync.WaitGroup
 	for i, d := range s.dirs {
-		wg.Go(func() { errs[i] = d.openDisk() })
+		if i > 0 {
+			wg.Go(func() { errs[i] = d.openDisk() })
+			continue
+		}
+		if errs[0] = d.openDisk(); errors.Is(errs[0], vfs.ErrLocked) {
+			return errs[:1]
+		}
 	}
 	wg.Wait()
 	for i, d := range s.dirs {
