@@ -139,9 +139,9 @@ var kaldaKeys = []Key{
 	},
 	{
 		Name: "kalda.log.scrub.bytes.per.second", Type: Long, Default: "8388608", Valid: "0..",
-		Doc: "Rate at which each log directory verifies the checksums of its replicated logs, so that damage can be repaired from another replica. " +
-			"This scrub runs at most a tenth of the time. 0 disables it. " +
-			"If the key is not set, a pass also begins at least once a week, and a directory with over 2 TB is read faster: " +
+		Doc: "Rate at which the checksums of replicated logs are verified in the background, so that damage can be repaired from another replica. " +
+			"0 disables this scrub. If the key is set, the log directories share the rate, and the scrub runs at most a tenth of the time. " +
+			"Otherwise each directory has the default rate, a pass begins at least once a week, and a directory with over 2 TB is read faster: " +
 			"at the rate that covers it in three days, but at most 64 MiB/s. The time of the reads comes on top.",
 	},
 	{

@@ -22,6 +22,14 @@ type Pace struct {
 	Fixed bool
 }
 
+// SharedBy returns the pace of each of a broker's directories. A fixed rate bounds all of them together.
+func (p Pace) SharedBy(dirs int) Pace {
+	if p.Fixed && p.BaseRate > 0 && dirs > 0 {
+		p.BaseRate = max(1, p.BaseRate/int64(dirs))
+	}
+	return p
+}
+
 // Rate returns the bytes per second for a pass over a directory that holds so many bytes.
 func (p Pace) Rate(bytes int64) int64 {
 	if p.Fixed {
@@ -34,9 +42,9 @@ func (p Pace) Rate(bytes int64) int64 {
 // Rest returns how long a directory waits after a pass that took own. all is the sum of the latest passes of
 // all directories, including that one. So more directories do not make a broker read its data more often.
 func (p Pace) Rest(own, all time.Duration) time.Duration {
-	rest := max(minRest, restFactor*all) + all - own
-	if p.Fixed {
-		return rest
+	if p.Fixed { // The shared rate has already made the pass longer.
+		return max(minRest, restFactor*own)
 	}
+	rest := max(minRest, restFactor*all) + all - own
 	return max(minRest, min(rest, maxCycle-own))
 }

@@ -18,7 +18,9 @@ func TestRate(t *testing.T) {
 		{standard, 2e12, 8 << 20},
 		{standard, 10e12, 38_580_246}, // three days
 		{standard, 100e12, 64 << 20},
+		{standard.SharedBy(4), 0, 8 << 20},
 		{fixed, 10e12, 1 << 20},
+		{fixed.SharedBy(4), 10e12, 1 << 18},
 	} {
 		if got := c.pace.Rate(c.bytes); got != c.want {
 			t.Errorf("%+v.Rate(%d) = %d; want %d", c.pace, c.bytes, got, c.want)
@@ -37,6 +39,7 @@ func TestRest(t *testing.T) {
 		{standard, 3 * day, 36 * day, 4 * day},
 		{standard, 9 * day, 9 * day, time.Minute},
 		{fixed, 3 * day, 3 * day, 30 * day},
+		{fixed, 3 * day, 12 * day, 30 * day},
 	} {
 		if got := c.pace.Rest(c.own, c.all); got != c.want {
 			t.Errorf("%+v.Rest(%v, %v) = %v; want %v", c.pace, c.own, c.all, got, c.want)

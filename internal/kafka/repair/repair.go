@@ -70,6 +70,7 @@ type position struct {
 
 // Run scrubs and repairs until stop is closed.
 func Run(stop <-chan struct{}, cfg Config) {
+	cfg.Scrub = cfg.Scrub.SharedBy(len(cfg.Dirs.Dirs()))
 	r := &repairer{Config: cfg, limitedLog: obs.RateLimited(cfg.Log)}
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup

@@ -60,6 +60,9 @@ func (s *dirScrub) isUnavailable(p *partition.Partition) bool {
 // chooseRate sets the rate by the size of the logs. Like the other steps, it returns false if ctx ends.
 func (s *dirScrub) chooseRate(ctx context.Context, parts []*partition.Partition) bool {
 	s.rate, s.unpaced = s.Scrub.BaseRate, 0
+	if s.Scrub.Fixed {
+		return true
+	}
 	var bytes int64
 	for _, p := range parts {
 		if s.isUnavailable(p) || p.LEO() == 0 {
