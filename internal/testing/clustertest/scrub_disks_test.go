@@ -9,12 +9,12 @@ import (
 	"time"
 )
 
-// Each directory of a follower has a log with damage well after its first MiB. A scrub pauses for two minutes
-// after that MiB, so one scrub for both directories would reach the second damage after four.
+// Each directory of a follower has a log with damage well after its first MiB. The two share the rate, so each
+// pauses for two minutes after that MiB. One scrub for both would reach the first damage after one minute.
 func TestScrub_DirectoriesAreVerifiedSideBySide(t *testing.T) {
 	t.Parallel()
 	config := Config{
-		Controllers: 1, Brokers: 2, Stopped: true, Properties: []string{"kalda.log.scrub.bytes.per.second=10000"},
+		Controllers: 1, Brokers: 2, Stopped: true, Properties: []string{"kalda.log.scrub.bytes.per.second=20000"},
 	}
 	Run(t, config, func(t *testing.T, c *Cluster) {
 		follower := c.Node(3)
