@@ -258,7 +258,7 @@ func TestComplete(t *testing.T) {
 
 func TestRedo_OfABlankLineIsAnUnknownCommand(t *testing.T) {
 	var errs strings.Builder
-	streams := Streams{In: strings.NewReader("  \nredo 0\n"), Out: io.Discard, Err: &errs}
+	streams := Streams{In: strings.NewReader("  \nredo 0\nquit\n"), Out: io.Discard, Err: &errs}
 	Main(streams, []string{"-server", startServer(t)})
 	if n := strings.Count(errs.String(), "Command not found:"); n != 2 {
 		t.Errorf("%d unknown commands, want 2:\n%s", n, &errs)
