@@ -91,6 +91,9 @@ func TestRestore(t *testing.T) {
 		t.Errorf("zxid %v, and %v was before", z, before)
 	}
 	data, _, err := c.Get(t.Context(), "/a", false)
+	if zkclient.CodeOf(err) == zkclient.ConnectionLoss { // The restore has closed the connection of this call.
+		data, _, err = c.Get(t.Context(), "/a", false)
+	}
 	if must(err); string(data) != "then" {
 		t.Errorf("/a is %q", data)
 	}
