@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
-	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kalda/kalda/internal/testing/alloctest"
 	"github.com/kalda/kalda/internal/testing/clustertest"
 )
 
@@ -56,12 +56,10 @@ func TestHeadersAreNotDecodedIntoMemory(t *testing.T) {
 	check(t, c.Producer().ProduceSync(t.Context(), &kgo.Record{Topic: "t", Headers: headers}).FirstErr())
 	v := visit(t, c.Nodes[0])
 	for _, path := range []string{"search?header=last", "tail", "records"} {
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		text := v.get("/topics/t/" + path)
-		runtime.ReadMemStats(&after)
+		var text string
+		mib := alloctest.Bytes(func() { text = v.get("/topics/t/" + path) }) >> 20
 		// Decoding them all allocates about 80 MiB.
-		if mib := (after.TotalAlloc - before.TotalAlloc) >> 20; mib > 32 || !strings.Contains(text, "399,997 more") {
+		if mib > 32 || !strings.Contains(text, "399,997 more") {
 			t.Errorf("%s allocated %d MiB: %s", path, mib, text)
 		}
 	}

@@ -3,7 +3,6 @@ package group
 import (
 	"fmt"
 	"maps"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -11,16 +10,8 @@ import (
 
 	"github.com/kalda/kalda/internal/core/streams"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/testing/alloctest"
 )
-
-// allocatedBytes returns how much memory f allocates.
-func allocatedBytes(f func()) uint64 {
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	f()
-	runtime.ReadMemStats(&after)
-	return after.TotalAlloc - before.TotalAlloc
-}
 
 // newDefaultIntervalHarness returns a harness with the intervals of a broker that does not configure them.
 func newDefaultIntervalHarness(topics int, partitions int32) *scaleHarness {
@@ -40,7 +31,7 @@ func (s *scaleHarness) joinByRegex(member int, re string) *ConsumerHeartbeatRepl
 func TestGrowth_StartOfAGroupWithManyTopics(t *testing.T) {
 	start := func(members int) (assignments int, bytes uint64) {
 		s := newDefaultIntervalHarness(2000, 1)
-		bytes = allocatedBytes(func() {
+		bytes = alloctest.Bytes(func() {
 			for m := range members {
 				s.joinByRegex(m, "t.*")
 				if s.core.group("g").consumer.assignedAt == s.now.UnixMilli() {
@@ -66,7 +57,7 @@ func TestGrowth_JoinWithAResolvedRegex(t *testing.T) {
 		for m := range members {
 			s.joinByRegex(m, "t.*")
 		}
-		return allocatedBytes(func() {
+		return alloctest.Bytes(func() {
 			for m := range 50 {
 				s.joinByRegex(members+m, "t.*")
 			}

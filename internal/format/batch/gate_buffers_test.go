@@ -4,21 +4,21 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
-	"runtime"
 	"testing"
 
 	"github.com/pierrec/lz4/v4"
+
+	"github.com/kalda/kalda/internal/testing/alloctest"
 )
 
 func allocatedPerRun(runs int, f func()) uint64 {
 	f()
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	for range runs {
-		f()
-	}
-	runtime.ReadMemStats(&after)
-	return (after.TotalAlloc - before.TotalAlloc) / uint64(runs)
+	total := alloctest.Bytes(func() {
+		for range runs {
+			f()
+		}
+	})
+	return total / uint64(runs)
 }
 
 // franz-go writes lz4 with the library's default blocks of 4 MiB.

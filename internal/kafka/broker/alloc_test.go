@@ -6,11 +6,12 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"runtime"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/testing/alloctest"
 )
 
 // replay sends one encoded request repeatedly, without allocating.
@@ -49,15 +50,6 @@ func allocations(round func()) float64 {
 		least = min(least, testing.AllocsPerRun(200, round))
 	}
 	return least
-}
-
-// allocatedBytes is what the whole process allocates during one round.
-func allocatedBytes(round func()) uint64 {
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	round()
-	runtime.ReadMemStats(&after)
-	return after.TotalAlloc - before.TotalAlloc
 }
 
 // The other requests that clients send regularly have a small allocation budget.
@@ -169,7 +161,7 @@ func TestLittleGarbagePerPartition(t *testing.T) {
 		r := f.dial().replay(k.req, k.version)
 		least := uint64(math.MaxUint64)
 		for range rounds {
-			least = min(least, allocatedBytes(r.round))
+			least = min(least, alloctest.Bytes(r.round))
 		}
 		if least > k.maxBytes*topics*partitions {
 			t.Errorf("%T: %d bytes for %d partitions", k.req, least, topics*partitions)
@@ -195,7 +187,7 @@ func TestHiddenTopicsCauseNoGarbage(t *testing.T) {
 	deadline := time.Now().Add(time.Minute)
 	r.SetDeadline(deadline.Add(time.Minute))
 	for least > 16*topics && time.Now().Before(deadline) {
-		least = min(least, allocatedBytes(r.round))
+		least = min(least, alloctest.Bytes(r.round))
 	}
 	if least > 16*topics {
 		t.Errorf("%d bytes for a reply without topics", least)

@@ -3,12 +3,12 @@
 package logdirs
 
 import (
-	"runtime"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/testing/alloctest"
 )
 
 // A log of committed offsets is like this one: small, after millions of writes.
@@ -31,11 +31,7 @@ func TestCompaction_FirstRoundOfASmallOldLogTakesLittleMemory(t *testing.T) {
 	}
 	f.open()
 
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	writeAndClean(1)
-	runtime.ReadMemStats(&after)
-	if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 24<<20 {
+	if allocated := alloctest.Bytes(func() { writeAndClean(1) }); allocated > 24<<20 {
 		t.Errorf("a round over one key allocated %d MiB", allocated>>20)
 	}
 }
