@@ -174,12 +174,7 @@ func (c *Core) assignConsumersIfDue(g *group) {
 }
 
 func (s *consumerGroup) assignmentSize(img *meta.Image) assignmentSize {
-	size := assignmentSize{
-		members:       s.members.Len(),
-		partitions:    s.subscriptions.summarize(img).partitions,
-		subscriptions: s.subscriptions.total,
-		topics:        len(s.subscriptions.counts),
-	}
+	size := s.subscriptions.assignmentSize(s.members.Len(), img)
 	for re, r := range s.regexes {
 		size.subscriptions += (s.regexCounts[re] - 1) * len(r.topics) // The total counts each expression once.
 	}

@@ -193,12 +193,8 @@ func (c *Core) assignShareMembersIfDue(g *group) {
 		return
 	}
 	const key = "share.assignment.interval.ms"
-	interval := c.assignmentInterval(g.id, key, &c.cfg.ShareAssignmentInterval, assignmentSize{
-		members:       s.members.Len(),
-		partitions:    s.subscriptions.summarize(c.image).partitions,
-		subscriptions: s.subscriptions.total,
-		topics:        len(s.subscriptions.counts),
-	})
+	size := s.subscriptions.assignmentSize(s.members.Len(), c.image)
+	interval := c.assignmentInterval(g.id, key, &c.cfg.ShareAssignmentInterval, size)
 	if !c.isAssignmentDue(s.assignedAt, interval) {
 		return
 	}

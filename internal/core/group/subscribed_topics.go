@@ -60,3 +60,13 @@ func (t *topicSubscriptions) summarize(img *meta.Image) topicSummary {
 	}
 	return t.summary
 }
+
+// assignmentSize returns the size of an assignment of the subscribed topics to that many members.
+func (t *topicSubscriptions) assignmentSize(members int, img *meta.Image) assignmentSize {
+	return assignmentSize{
+		members:       members,
+		partitions:    t.summarize(img).partitions,
+		subscriptions: t.total,
+		topics:        len(t.counts),
+	}
+}
