@@ -53,7 +53,7 @@ func Describe(ctx context.Context, server kmsg.Requestor) (*health.Cluster, erro
 			c.Gaps = append(c.Gaps, gap("the fenced brokers", err))
 		}
 	}
-	slices.SortFunc(c.Brokers, func(a, b *health.Broker) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(c.Brokers, compareIDs)
 	ids := map[string]meta.UUID{}
 	for _, t := range md.Topics {
 		if t.Topic != nil {

@@ -1,6 +1,7 @@
 package healthquery
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -53,7 +54,7 @@ func ringFrom(self meta.NodeID, brokers []*health.Broker) []*health.Broker {
 	return append(after, before...)
 }
 
-func compareIDs(a, b *health.Broker) int { return int(a.ID) - int(b.ID) }
+func compareIDs(a, b *health.Broker) int { return cmp.Compare(a.ID, b.ID) }
 
 // examineShare observes this node's part of the ring, and marks the other brokers.
 func examineShare(self meta.NodeID, ring []*health.Broker, observe func([]*health.Broker)) {
