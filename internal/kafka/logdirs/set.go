@@ -197,15 +197,15 @@ func Open(cfg Config) (*Set, error) {
 // others must keep the markers of their clean shutdown.
 func (s *Set) openDirs() []error {
 	errs := make([]error, len(s.dirs))
-	var wg sync.WaitGroup
-	for i, d := range s.dirs {
-		if i > 0 {
-			wg.Go(func() { errs[i] = d.openDisk() })
-			continue
-		}
-		if errs[0] = d.openDisk(); errors.Is(errs[0], vfs.ErrLocked) {
+	if len(s.dirs) > 0 {
+		errs[0] = s.dirs[0].openDisk()
+		if errors.Is(errs[0], vfs.ErrLocked) {
 			return errs[:1]
 		}
+	}
+	var wg sync.WaitGroup
+	for i := 1; i < len(s.dirs); i++ {
+		wg.Go(func() { errs[i] = s.dirs[i].openDisk() })
 	}
 	wg.Wait()
 	for i, d := range s.dirs {
