@@ -102,27 +102,18 @@ func (a *Usage) rate(w Window, now time.Time) (float64, time.Duration) {
 // Meter measures the usage of one Kind. Use NewMeter to create one.
 type Meter struct {
 	w        Window
-	maxDelay time.Duration
-
 	accounts map[Account]*Usage
 	slots    Slots[Account]
 }
 
-// NewMeter returns a Meter that tracks at most clients accounts; see Slots. maxDelay caps the delays, unless
-// it is zero, as it is for byte rates.
-func NewMeter(w Window, maxDelay time.Duration, clients int) *Meter {
-	return &Meter{
-		w: w.Normalized(), maxDelay: maxDelay, accounts: map[Account]*Usage{}, slots: Slots[Account]{Max: clients},
-	}
+// NewMeter returns a Meter that tracks at most clients accounts; see Slots.
+func NewMeter(w Window, clients int) *Meter {
+	return &Meter{w: w.Normalized(), accounts: map[Account]*Usage{}, slots: Slots[Account]{Max: clients}}
 }
 
 // Record adds n to an account, and returns how long its client has to wait for its rate to fall to limit.
 func (m *Meter) Record(account Account, n, limit float64, now time.Time) time.Duration {
-	delay := m.usageOf(account, now).Record(m.w, n, limit, now)
-	if m.maxDelay > 0 {
-		delay = min(delay, m.maxDelay)
-	}
-	return delay
+	return m.usageOf(account, now).Record(m.w, n, limit, now)
 }
 
 // Unrecord takes back n that Record has added, for bytes that are not sent after all.

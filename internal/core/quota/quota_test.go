@@ -78,7 +78,7 @@ func TestSetRefusesInvalidQuotas(t *testing.T) {
 
 // The delay brings the rate down to the limit. 11 samples of 1 s count as at least 10 s.
 func TestRecordDelays(t *testing.T) {
-	m := NewMeter(Window{Samples: 11, SampleLength: time.Second}, 0, 10)
+	m := NewMeter(Window{Samples: 11, SampleLength: time.Second}, 10)
 	if d := m.Record(Account{}, 10_000, 1000, t0); d != 0 {
 		t.Errorf("10 s worth at once: %v", d)
 	}
@@ -97,11 +97,7 @@ func TestRecordDelays(t *testing.T) {
 }
 
 func TestRecordBounds(t *testing.T) {
-	m := NewMeter(Window{Samples: 11, SampleLength: time.Second}, time.Second, 10)
-	if d := m.Record(Account{}, 1e6, 1, t0); d != time.Second {
-		t.Errorf("not bounded: %v", d)
-	}
-	free := NewMeter(Window{Samples: 11, SampleLength: time.Second}, 0, 10)
+	free := NewMeter(Window{Samples: 11, SampleLength: time.Second}, 10)
 	if d := free.Record(Account{}, 1, 0, t0); d.Milliseconds() != 1<<31-1 {
 		t.Errorf("a limit of zero: %v", d)
 	}
@@ -114,7 +110,7 @@ func TestRecordBounds(t *testing.T) {
 // In the long run, a client that observes its delays gets its limit and no more.
 func TestRecordSettlesAtTheLimit(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	m := NewMeter(Window{Samples: 11, SampleLength: time.Second}, 0, 10)
+	m := NewMeter(Window{Samples: 11, SampleLength: time.Second}, 10)
 	const limit, seconds = 1000.0, 600
 	now, sent := t0, 0.0
 	for now.Sub(t0) < seconds*time.Second {
@@ -129,7 +125,7 @@ func TestRecordSettlesAtTheLimit(t *testing.T) {
 
 // With NoInitialBurst, a client gets no credit for the time before it began, or while it was idle.
 func TestNoInitialBurst(t *testing.T) {
-	m := NewMeter(Window{Samples: 11, SampleLength: time.Second, NoInitialBurst: true}, 0, 1)
+	m := NewMeter(Window{Samples: 11, SampleLength: time.Second, NoInitialBurst: true}, 1)
 	for _, begin := range []time.Time{t0, t0.Add(time.Hour)} {
 		sum := 0.0
 		for now := begin; now.Before(begin.Add(30 * time.Second)); {
@@ -151,7 +147,7 @@ func TestNoInitialBurst(t *testing.T) {
 }
 
 func TestAccountsAreBounded(t *testing.T) {
-	m := NewMeter(Window{Samples: 11, SampleLength: time.Second}, 0, 100)
+	m := NewMeter(Window{Samples: 11, SampleLength: time.Second}, 100)
 	tokens := NewTokenBuckets(Window{Samples: 11, SampleLength: time.Second}, 100)
 	now := t0
 	for i := range 10_000 {
@@ -166,7 +162,7 @@ func TestAccountsAreBounded(t *testing.T) {
 
 // An idle account is removed before a busy one.
 func TestBusyAccountsAreKept(t *testing.T) {
-	m := NewMeter(Window{Samples: 11, SampleLength: time.Second}, 0, 2)
+	m := NewMeter(Window{Samples: 11, SampleLength: time.Second}, 2)
 	m.Record(Account{Client: "busy"}, 1e6, 1000, t0)
 	m.Record(Account{Client: "idle"}, 1, 1000, t0)
 	now := t0.Add(12 * time.Second)
@@ -240,7 +236,7 @@ func TestLimitsFromRecords(t *testing.T) {
 
 func TestAFullTableChargesNoClientForOthersAndKeepsThrottledOnes(t *testing.T) {
 	w := Window{Samples: 11, SampleLength: time.Second}
-	m, tokens := NewMeter(w, 0, 50), NewTokenBuckets(w, 50)
+	m, tokens := NewMeter(w, 50), NewTokenBuckets(w, 50)
 	greedy := Account{User: "greedy"}
 	m.Record(greedy, 1e6, 1000, t0)
 	tokens.Take(greedy, 1e6, 1000, true, t0)

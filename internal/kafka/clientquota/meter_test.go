@@ -58,3 +58,18 @@ func TestMeter_AFullTableWarnsOnlyIfItForgetsActiveClients(t *testing.T) {
 		}
 	}
 }
+
+func TestMeter_OnlyRequestTimeAndConnectionsWaitAtMostOneSample(t *testing.T) {
+	var q Manager
+	q.Init(quota.Window{Samples: 11, SampleLength: time.Second}, 10, time.Now, slog.New(slog.DiscardHandler))
+	for kind, want := range map[quota.Kind]time.Duration{
+		quota.Request:     time.Second,
+		quota.Connections: time.Second,
+		quota.Produce:     90 * time.Second,
+		quota.Fetch:       90 * time.Second,
+	} {
+		if got := q.meters[kind].record(quota.Account{}, 100, 1, t0); got != want {
+			t.Errorf("record() for %s = %v; want %v", quota.Keys[kind], got, want)
+		}
+	}
+}

@@ -63,7 +63,7 @@ func (q *moveQueue) init(s *Set) {
 		Samples:        settings.Int(setting.AlterLogDirsReplicationQuotaWindowNum),
 		SampleLength:   settings.Duration(setting.AlterLogDirsReplicationQuotaWindowSizeSeconds),
 		NoInitialBurst: true,
-	}, 0, 1)
+	}, 1)
 }
 
 // start starts the workers.

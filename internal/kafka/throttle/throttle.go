@@ -20,7 +20,7 @@ type Throttle struct {
 
 // New returns a Throttle without a limit.
 func New(w quota.Window) *Throttle {
-	return &Throttle{rate: math.MaxInt64, meter: quota.NewMeter(w, 0, 1)}
+	return &Throttle{rate: math.MaxInt64, meter: quota.NewMeter(w, 1)}
 }
 
 // SetRate sets the limit in bytes per second.

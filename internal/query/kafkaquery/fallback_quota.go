@@ -20,7 +20,7 @@ type fetchQuota struct {
 }
 
 func newFetchQuota(cfg *Config) *fetchQuota {
-	return &fetchQuota{cfg: cfg, meter: quota.NewMeter(cfg.QuotaWindow, 0, cfg.MaxQuotaClients)}
+	return &fetchQuota{cfg: cfg, meter: quota.NewMeter(cfg.QuotaWindow, cfg.MaxQuotaClients)}
 }
 
 // fetch calls send. If the response exceeds the user's quota, a throttle time replaces its records.
