@@ -17,6 +17,7 @@ const guessedBytes = 2 << 20
 type sizeEstimate struct {
 	limit  int // the size at which the first attempt gives up
 	buffer int // the size to allocate in advance
+	room   int // what the decoder needs for its blocks, however little they hold
 }
 
 // estimateSize reads the headers in src, and decompresses nothing. The estimate exceeds largestGuess only if
@@ -24,7 +25,7 @@ type sizeEstimate struct {
 func estimateSize(c Codec, src []byte, largestGuess int) sizeEstimate {
 	const usualRatio, plausibleRatio = 16, 64
 	var size int64
-	declared := true
+	declared, room := true, 0
 	switch c {
 	case Gzip:
 		size = gzipDeclaredSize(src)
@@ -32,6 +33,7 @@ func estimateSize(c Codec, src []byte, largestGuess int) sizeEstimate {
 		size = snappyDeclaredSize(src)
 	case LZ4:
 		size, declared = lz4SizeBound(src), false
+		room = int(min(size, maxPooledBufferSize))
 	case Zstd:
 		size, declared = zstdSizeBound(src)
 	default:
@@ -46,7 +48,7 @@ func estimateSize(c Codec, src []byte, largestGuess int) sizeEstimate {
 		size = guessedBytes
 	}
 	size = min(size, int64(largestGuess))
-	return sizeEstimate{limit: int(size), buffer: int(min(size, usualRatio*int64(len(src))))}
+	return sizeEstimate{limit: int(size), buffer: int(min(size, usualRatio*int64(len(src)))), room: room}
 }
 
 // gzipDeclaredSize returns the size in the trailer. That is wrong if src has several members or padding.

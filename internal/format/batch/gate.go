@@ -76,7 +76,7 @@ func (g *Gate) decompress(d *Decompressor, c Codec, src []byte, mode strictness)
 	size := estimateSize(c, src, largest)
 	limit := min(size.limit, d.limit())
 	for limit <= largest {
-		u := g.admitOrdinary(limit, min(size.buffer, limit))
+		u := g.admitOrdinary(max(limit, size.room), min(size.buffer, limit))
 		err := g.decode(u, g.decoderFor(d, limit), limit, compressed{c, src, mode})
 		if err == nil {
 			return u, nil
