@@ -94,6 +94,11 @@ func (r *repairer) repairLoop(ctx context.Context) {
 		r.checkStuckFollowers()
 		r.checkSlowestConsumers()
 		for p := range r.Table().Replicated {
+			// A disk that begins to hang during a repair still holds up the others. An abandoned repair could
+			// run beside the next one.
+			if d := p.Dir(); d != nil && d.Unresponsive() {
+				continue
+			}
 			if !r.repairAll(ctx, p) {
 				pause = retryInterval
 			}

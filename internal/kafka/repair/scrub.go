@@ -32,9 +32,10 @@ type dirScrub struct {
 	rate    int64 // bytes per second
 	unpaced int64 // the bytes since the last pause
 
-	// passTime is how long the last pass took, or the running one if that is longer. allPasses is the sum of
-	// that over all directories, which share it.
-	passTime  time.Duration
+	passTime time.Duration // how long the last pass took
+	// pacedTime is how long the last pass takes at its rate, or the running one if that is longer. allPasses is
+	// the sum of that over all directories. It leaves out the reads, so that a slow disk delays no other scrub.
+	pacedTime time.Duration
 	allPasses *atomic.Int64
 }
 
@@ -81,7 +82,7 @@ func (s *dirScrub) chooseRate(ctx context.Context, parts []*partition.Partition)
 
 // pass verifies each log once.
 func (s *dirScrub) pass(ctx context.Context, parts []*partition.Partition) bool {
-	began := time.Now()
+	began, paced := time.Now(), time.Duration(0)
 	for _, i := range rand.Perm(len(parts)) { // so that frequent restarts do not starve the last ones
 		p := parts[i]
 		for at, end := batch.Offset(0), p.LEO(); at < min(end, p.LEO()) && !s.isUnavailable(p); {
@@ -90,10 +91,12 @@ func (s *dirScrub) pass(ctx context.Context, parts []*partition.Partition) bool 
 			if !s.pace(ctx, max(read, seekCost)) {
 				return false
 			}
-			s.setPassTime(max(s.passTime, time.Since(began)))
+			paced += time.Duration(float64(max(read, seekCost)) / float64(s.rate) * float64(time.Second))
+			s.setPacedTime(max(s.pacedTime, paced))
 		}
 	}
-	s.setPassTime(time.Since(began))
+	s.setPacedTime(paced)
+	s.passTime = time.Since(began)
 	return true
 }
 
@@ -108,15 +111,16 @@ func (s *dirScrub) pace(ctx context.Context, bytes int64) bool {
 	return clock.Sleep(ctx.Done(), time.Duration(seconds*float64(time.Second)))
 }
 
-func (s *dirScrub) setPassTime(d time.Duration) {
-	s.allPasses.Add(int64(d - s.passTime))
-	s.passTime = d
+func (s *dirScrub) setPacedTime(d time.Duration) {
+	s.allPasses.Add(int64(d - s.pacedTime))
+	s.pacedTime = d
 }
 
 // rest waits for the next pass. The wait grows while the passes of other directories go on.
 func (s *dirScrub) rest(ctx context.Context) bool {
 	for rested := time.Duration(0); ; {
-		due := s.Scrub.Rest(s.passTime, time.Duration(s.allPasses.Load()))
+		others := time.Duration(s.allPasses.Load()) - s.pacedTime
+		due := s.Scrub.Rest(s.passTime, s.passTime+others)
 		if due <= rested {
 			return true
 		}
@@ -149,6 +153,22 @@ func (r *repairer) scrub(p *partition.Partition, from batch.Offset) (next batch.
 		r.limitedLog.Error("cannot verify the checksums of a log", "partition", p.String(), "offset", from, "error", err)
 	}
 	return next, read
+}
+
+// scrubUnlessStalled is scrub for repairLoop, which serves all directories and must not wait for a hung one.
+func (r *repairer) scrubUnlessStalled(p *partition.Partition, from batch.Offset) (batch.Offset, int64) {
+	type result struct {
+		next batch.Offset
+		read int64
+	}
+	step, ok := partition.UnlessStalled(func() result {
+		next, read := r.scrub(p, from)
+		return result{next, read}
+	}, p.Dir())
+	if !ok {
+		return from, 0
+	}
+	return step.next, step.read
 }
 
 // isBeyondRepair reports whether Scrub has met damage that it cannot confine to a hole.
@@ -227,7 +247,7 @@ func (r *repairer) checkStuckFollowers() {
 	slices.SortFunc(due, func(a, b position) int { return lagging[a].rank() - lagging[b].rank() })
 	for budget := int64(followerBudget); budget > 0 && len(due) > 0; due = due[1:] {
 		check := lagging[due[0]]
-		next, read := r.scrub(due[0].partition, check.next)
+		next, read := r.scrubUnlessStalled(due[0].partition, check.next)
 		check.steps, check.next = check.steps+1, next
 		lagging[due[0]] = check
 		budget -= max(read, seekCost)
@@ -251,8 +271,8 @@ func (r *repairer) checkSlowestConsumers() {
 		p := fetched[i]
 		from := p.LowestRead()
 		p.ForgetReads()
-		if next, read := r.scrub(p, from); read < scrubStep {
-			r.scrub(p, next) // A step ends before damage, and the next one reports it.
+		if next, read := r.scrubUnlessStalled(p, from); read < scrubStep {
+			r.scrubUnlessStalled(p, next) // A step ends before damage, and the next one reports it.
 		}
 	}
 }

@@ -3,10 +3,13 @@
 package clustertest
 
 import (
+	"context"
 	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
 // Each directory of a follower has a log with damage well after its first MiB. The two share the rate, so each
@@ -38,5 +41,63 @@ func TestScrub_DirectoriesAreVerifiedSideBySide(t *testing.T) {
 				t.Fatalf("the follower has repaired %d logs; want %d", got, want)
 			}
 		}
+	})
+}
+
+// withTwoDisks gives broker 3 the leader of a-0 in /one, and a follower of b-0 in /two.
+func withTwoDisks(t *testing.T, test func(*testing.T, *Cluster, *Node)) {
+	Run(t, Config{Controllers: 1, Brokers: 2, Stopped: true}, func(t *testing.T, c *Cluster) {
+		n := c.Node(3)
+		n.Properties = append(n.Properties, "log.dirs=/one,/two", "metadata.log.dir=/metadata")
+		c.Start(c.Nodes...)
+		c.CreateTopicOn("a", []int32{3, 2})
+		c.CreateTopicOn("b", []int32{2, 3})
+		for _, value := range []string{"first", "damaged", "last"} {
+			c.Produce("a", 0, value)
+			c.Produce("b", 0, value)
+		}
+		time.Sleep(10 * time.Second)
+		test(t, c, n)
+	})
+}
+
+func wantRepairOfTwo(t *testing.T, n *Node) {
+	t.Helper()
+	editSegment(t, n, "/two/b-0/00000000000000000000.log", corruptText("damaged"))
+	time.Sleep(5 * time.Minute)
+	if !strings.Contains(n.Log(), "repaired damaged records") {
+		t.Error("the log in the sound directory is not repaired after 5 minutes")
+	}
+}
+
+func hangReadsOfOne(t *testing.T, n *Node) (resume func()) {
+	hung, resume := context.WithCancel(t.Context())
+	n.Faults().Fail(vfstest.OpRead, "/one/a-0/", 1, vfstest.Fault{Until: hung.Done(), Forever: true})
+	return resume
+}
+
+func TestScrub_RepairGoesOnBesideAHungDisk(t *testing.T) {
+	t.Parallel()
+	for name, consumes := range map[string]bool{"without a consumer": false, "with a consumer": true} {
+		t.Run(name, func(t *testing.T) {
+			withTwoDisks(t, func(t *testing.T, c *Cluster, n *Node) {
+				if consumes {
+					c.Consume("a", 0)
+				}
+				defer hangReadsOfOne(t, n)()
+				wantRepairOfTwo(t, n)
+			})
+		})
+	}
+}
+
+func TestScrub_APastHangDelaysNoOtherScrub(t *testing.T) {
+	t.Parallel()
+	withTwoDisks(t, func(t *testing.T, c *Cluster, n *Node) {
+		resume := hangReadsOfOne(t, n)
+		time.Sleep(3 * time.Minute)
+		resume()
+		time.Sleep(5 * time.Second)
+		wantRepairOfTwo(t, n)
 	})
 }
