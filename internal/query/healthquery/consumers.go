@@ -38,14 +38,13 @@ func (k *Collector) observeConsumers(
 ) {
 	if began := time.Now(); !began.Before(k.groups.next) {
 		k.groups.forgetIfStale(began)
-		k.groups.failure = ""
 		isWanted := func(id meta.NodeID) bool { return coordinators == nil || coordinators[id] }
-		if err := k.surveyGroups(ctx, c, isWanted); err != nil {
-			k.groups.failure, _, _ = strings.Cut(reason(err), "\n")
-		}
+		k.groups.failure = k.surveyGroups(ctx, c, isWanted)
 		k.groups.next = began.Add(surveyRest * time.Since(began))
 	}
-	c.Consumers.Failure = k.groups.failure
+	if k.groups.failure != nil {
+		c.Consumers.Failure, _, _ = strings.Cut(reason(k.groups.failure), "\n")
+	}
 	for _, name := range slices.Sorted(maps.Keys(k.groups.troubled)) {
 		c.Consumers.Groups = append(c.Consumers.Groups, k.groups.troubled[name])
 	}
@@ -68,6 +67,7 @@ func (k *Collector) surveyGroups(
 ) error {
 	began := time.Now()
 	s, groups, err := k.beginSurvey(ctx, c, isWanted)
+	isListed := err == nil
 	k.groups.forgetUnlisted(groups)
 	first, _ := searchGroups(groups, k.groups.resumeAt)
 	offsets, hasTime := kafkaquery.PieceOffsets(k.Memory), true
@@ -91,7 +91,7 @@ func (k *Collector) surveyGroups(
 			k.groups.keep(g, offsets)
 		}
 	}
-	k.groups.resumeAt, k.groups.isWhole = "", true
+	k.groups.resumeAt, k.groups.isWhole = "", isListed
 	return err
 }
 

@@ -1,6 +1,7 @@
 package healthquery
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -13,10 +14,15 @@ import (
 type groupSurveys struct {
 	troubled  map[string]health.Group // by name, as each was last examined
 	positions int                     // of all those groups
-	failure   string                  // of the last survey
+	failure   error                   // of the last survey
 	next      time.Time               // when the next survey is due
 	resumeAt  string                  // the name from which it continues
 	isWhole   bool                    // Some survey has reached the last group.
+}
+
+// hadFailedCall reports whether the last survey failed for another cause than its lack of time.
+func (s *groupSurveys) hadFailedCall() bool {
+	return s.failure != nil && !errors.Is(s.failure, errUnfinished)
 }
 
 // forgetIfStale begins anew if nobody has asked for long. One survey may renew only a part of the groups.

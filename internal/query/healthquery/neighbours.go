@@ -33,7 +33,7 @@ func (k *Collector) observeBrokers(ctx context.Context, c *health.Cluster) map[m
 		observe(ring)
 		return nil
 	}
-	examineShare(k.Self, ring, observe)
+	k.examineShare(ring, observe)
 	self := c.Broker(k.Self)
 	k.missesSelf.Store(self != nil && !hasAnswered(self))
 	return coveredCoordinators(k.Self, ring)
@@ -57,14 +57,15 @@ func ringFrom(self meta.NodeID, brokers []*health.Broker) []*health.Broker {
 func compareIDs(a, b *health.Broker) int { return cmp.Compare(a.ID, b.ID) }
 
 // examineShare observes this node's part of the ring, and marks the other brokers.
-func examineShare(self meta.NodeID, ring []*health.Broker, observe func([]*health.Broker)) {
+func (k *Collector) examineShare(ring []*health.Broker, observe func([]*health.Broker)) {
 	count := min(len(ring), 1+neighbours)
 	near, far := ring[:count], ring[count:]
 	observe(near)
-	continuesRing := func(b *health.Broker) bool { return b.ID != self && exportsFindings(b) }
+	continuesRing := func(b *health.Broker) bool { return b.ID != k.Self && exportsFindings(b) }
 	endsRing := !slices.ContainsFunc(near, continuesRing) // They are down, or Apache's.
-	// Which end of a broken link is to blame depends on the links of all brokers.
-	if endsRing || slices.ContainsFunc(near, hasFailedCall) {
+	// Which end of a broken link is to blame depends on the links of all brokers. The survey of the groups
+	// calls brokers that are no neighbours too.
+	if endsRing || slices.ContainsFunc(near, hasFailedCall) || k.groups.hadFailedCall() {
 		observe(far)
 		return
 	}

@@ -44,7 +44,7 @@ func blamedBy30(ownShare bool, fetches, isBroken func(from, to int) bool) []stri
 			}
 		}
 		if ring := ringFrom(meta.NodeID(self), c.Brokers); ownShare {
-			examineShare(meta.NodeID(self), ring, observe)
+			(&Collector{Self: meta.NodeID(self)}).examineShare(ring, observe)
 		} else {
 			observe(ring)
 		}

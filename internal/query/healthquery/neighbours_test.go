@@ -1,6 +1,7 @@
 package healthquery
 
 import (
+	"context"
 	"math/rand/v2"
 	"testing"
 
@@ -11,17 +12,21 @@ import (
 // scrapeAs returns the brokers that a node asks, and those whose groups it examines. reports has each
 // broker's answer, by id.
 func scrapeAs(self meta.NodeID, reports []*health.Report) (asked, covered map[meta.NodeID]bool) {
+	return scrapeWith(&Collector{Self: self}, reports)
+}
+
+func scrapeWith(k *Collector, reports []*health.Report) (asked, covered map[meta.NodeID]bool) {
 	var brokers []*health.Broker
 	for id := range reports {
 		brokers = append(brokers, &health.Broker{ID: meta.NodeID(id), Addr: "host:9092"})
 	}
-	ring, asked := ringFrom(self, brokers), map[meta.NodeID]bool{}
-	examineShare(self, ring, func(some []*health.Broker) {
+	ring, asked := ringFrom(k.Self, brokers), map[meta.NodeID]bool{}
+	k.examineShare(ring, func(some []*health.Broker) {
 		for _, b := range some {
 			asked[b.ID], b.Report = true, reports[b.ID]
 		}
 	})
-	return asked, coveredCoordinators(self, ring)
+	return asked, coveredCoordinators(k.Self, ring)
 }
 
 func kaldaReports(brokers int) (reports []*health.Report) {
@@ -76,5 +81,14 @@ func TestAScrapeAsksAllOnceANeighbourHasABrokenLink(t *testing.T) {
 	reports[2].BrokenLinks = []health.BrokenLink{{To: 20}}
 	if asked, _ := scrapeAs(0, reports); len(asked) != 30 {
 		t.Errorf("node 0 asks %v; want all", asked)
+	}
+}
+
+func TestAScrapeAsksAllOnceItsSurveyOfGroupsHasAFailedCall(t *testing.T) {
+	for failure, want := range map[error]int{context.DeadlineExceeded: 30, errUnfinished: 5} {
+		k := &Collector{groups: groupSurveys{failure: failure}}
+		if asked, _ := scrapeWith(k, kaldaReports(30)); len(asked) != want {
+			t.Errorf("after %q, node 0 asks %d brokers; want %d", failure, len(asked), want)
+		}
 	}
 }
