@@ -141,8 +141,8 @@ func (s *Sample) metric(d *prometheus.Desc) (prometheus.Metric, error) {
 	}
 	var total uint64
 	bounds := make(map[float64]uint64, buckets)
-	for i := range s.Hist.counts {
-		total += uint64(s.Hist.counts[i].Load())
+	for i, count := range s.Hist.snapshot() {
+		total += uint64(count)
 		if i < buckets {
 			bounds[math.Ldexp(scale, i)] = total
 		}

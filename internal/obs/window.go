@@ -13,7 +13,12 @@ type bucketCounts [buckets + 1]int64
 
 func (h *Histogram) snapshot() (c bucketCounts) {
 	for i := range c {
-		c[i] = h.counts[i].Load()
+		c[i] = h.common.counts[i].Load()
+	}
+	for part := range h.parts.All {
+		for i := range c {
+			c[i] += part.counts[i].Load()
+		}
 	}
 	return c
 }

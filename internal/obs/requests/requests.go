@@ -1,7 +1,8 @@
 // Package requests keeps the trace that Kafka requests leave on a node: how many there were, where their time
 // went, and with which error codes they were answered. Package wire feeds it.
 //
-// A request that succeeds costs a few atomic additions, and no lock or allocation.
+// A request that succeeds costs a few atomic additions, and no lock or allocation. The counters that every
+// request writes are sharded. The phases are not, because a busy connection times few of its requests.
 package requests
 
 import (
@@ -40,16 +41,16 @@ const codeSlots = 160
 // Metrics holds the counters of one API. The zero value is ready to use.
 type Metrics struct {
 	Times
-	Count obs.Counter
-	codes [codeSlots]obs.Counter
+	Count obs.ShardedCounter
+	codes [codeSlots]obs.ShardedCounter
 }
 
 // Answered counts a request whose reply became ready after the time total, and ends its phase Remote.
 func (m *Metrics) Answered(t *Timer, received time.Time, total time.Duration) {
 	m.Count.Inc()
-	m.TotalTime.ObserveDuration(total)
+	m.TotalTime.ObserveSharded(total)
 	if t.Subset != nil {
-		t.Subset.TotalTime.ObserveDuration(total)
+		t.Subset.TotalTime.ObserveSharded(total)
 	}
 	if t.Weight > 0 {
 		t.Advance(Remote, total-t.Since.Sub(received))
@@ -57,7 +58,7 @@ func (m *Metrics) Answered(t *Timer, received time.Time, total time.Duration) {
 }
 
 // Code returns the counter of an error code. An unknown code counts as UNKNOWN_SERVER_ERROR.
-func (m *Metrics) Code(code kerr.Code) *obs.Counter {
+func (m *Metrics) Code(code kerr.Code) *obs.ShardedCounter {
 	if code != kerr.None && code.String() == kerr.UnknownServerError.String() {
 		code = kerr.UnknownServerError
 	}
