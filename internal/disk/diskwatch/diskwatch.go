@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/platform/sharded"
 )
 
 // How long an operation may take before the disk counts as stalled. A sync may have gigabytes to write.
@@ -67,23 +68,32 @@ func (w *FS) Poll(elapsed time.Duration) Status {
 // generation, and the generations swap whenever the other one has drained.
 type inFlight struct {
 	current atomic.Uint32
-	counts  [2]atomic.Int32
-	age     time.Duration // of the other generation; owned by Poll
+	counts  [2]sharded.Value[atomic.Int32] // An operation ends in the shard in which it began.
+	age     time.Duration                  // of the other generation; owned by Poll
 }
 
 func (f *inFlight) begin() *atomic.Int32 {
-	count := &f.counts[f.current.Load()]
+	count := f.counts[f.current.Load()].Local()
 	count.Add(1)
 	return count
 }
 
 func (f *inFlight) oldest(elapsed time.Duration) time.Duration {
 	f.age += elapsed
-	if other := f.current.Load() ^ 1; f.counts[other].Load() == 0 {
+	if other := f.current.Load() ^ 1; f.isDrained(other) {
 		f.current.Store(other)
 		f.age = 0
 	}
 	return f.age
+}
+
+func (f *inFlight) isDrained(generation uint32) bool {
+	for count := range f.counts[generation].All {
+		if count.Load() > 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // end finishes an operation and returns its error.

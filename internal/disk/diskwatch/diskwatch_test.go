@@ -2,6 +2,7 @@ package diskwatch
 
 import (
 	"errors"
+	"runtime"
 	"syscall"
 	"testing"
 	"time"
@@ -33,6 +34,7 @@ func TestErrorsAreClassified(t *testing.T) {
 }
 
 func TestBusyIsNotStalled(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(8)) // so that the counts have several shards
 	w := New(vfs.NewMem(), nil)
 	running := w.operations.begin()
 	for range 100 { // some operation is always in flight, but none for long
