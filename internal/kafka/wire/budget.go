@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/platform/sharded"
 )
 
 // budget bounds the memory of all requests and replies. It is divided into shares of fixed capacity, so that
@@ -36,8 +37,14 @@ import (
 // memory waits at most for decoding memory and for its client. A holder of frame memory waits at most for the
 // other two kinds and for its client. Every share therefore drains, and by parts 2 and 3 of the invariant an
 // empty share grants the first reservation in its queue.
+//
+// A share takes its lock only while reservations are queued. Its used bytes are one atomic, because the bound
+// must be exact: with a part of the capacity for each processor, a request could wait while memory is free.
 type budget struct {
 	shares [shareCount]shareState
+	// perConnectionBytes replaces the used bytes of perConnection, which every request changes and which bound
+	// nothing.
+	perConnectionBytes sharded.Value[atomic.Int64]
 }
 
 // share names a part of the budget.
@@ -87,7 +94,10 @@ func (s share) isQueued() bool { return s >= produceFrames }
 
 type shareState struct {
 	capacity int64
-	used     atomic.Int64 // in a queued share it changes only under mu
+	used     atomic.Int64
+	// waiting is len(queue). acquire raises it before it reads used, and release lowers used before it reads
+	// waiting, so one of the two sees the other and restores part 3 of the invariant.
+	waiting atomic.Int64
 
 	mu    sync.Mutex
 	queue []waiter // ordered by rank
@@ -107,9 +117,10 @@ type waiter struct {
 //   - From queued to held, when the release of another reservation makes room.
 //   - From any state to released, through release.
 type reservation struct {
-	state reservationState // in a queued share it changes only under the share's mutex
-	share share
-	bytes int
+	state     reservationState // while it is queued, it changes only under the share's mutex
+	share     share
+	bytes     int
+	countedIn *atomic.Int64 // the used bytes of the share, or a shard of perConnectionBytes
 }
 
 type reservationState uint8
@@ -130,35 +141,25 @@ func (b *budget) init(limit int64) {
 // reports whether it did. r must be in the state released.
 func (b *budget) tryAcquire(r *reservation, s share, n int) bool {
 	state := &b.shares[s]
-	if s.isQueued() {
-		state.mu.Lock()
-		defer state.mu.Unlock()
-		if len(state.queue) > 0 || !state.canGrant(n) {
-			return false
-		}
-		state.used.Add(int64(n))
-	} else if !state.addWithinCapacity(n) {
+	if state.waiting.Load() > 0 || !state.grant(n, s.isQueued()) {
 		return false
 	}
-	*r = reservation{held, s, n}
+	*r = reservation{held, s, n, &state.used}
 	return true
 }
 
-func (s *shareState) addWithinCapacity(n int) bool {
+// grant adds n to the used bytes if part 2 of the invariant allows that, and reports whether it did.
+func (s *shareState) grant(n int, isQueuedShare bool) bool {
 	for {
 		used := s.used.Load()
-		if used+int64(n) > s.capacity {
+		grantsAnySize := isQueuedShare && used == 0
+		if used+int64(n) > s.capacity && !grantsAnySize {
 			return false
 		}
 		if s.used.CompareAndSwap(used, used+int64(n)) {
 			return true
 		}
 	}
-}
-
-func (s *shareState) canGrant(n int) bool {
-	used := s.used.Load()
-	return used == 0 || used+int64(n) <= s.capacity
 }
 
 // acquire asks for n bytes of a queued share. r must be in the state released. Reservations are granted in
@@ -168,9 +169,10 @@ func (b *budget) acquire(r *reservation, s share, n int, rank int64, granted cha
 	state := &b.shares[s]
 	state.mu.Lock()
 	defer state.mu.Unlock()
-	*r = reservation{queued, s, n}
+	*r = reservation{queued, s, n, &state.used}
 	i := sort.Search(len(state.queue), func(i int) bool { return state.queue[i].rank > rank })
 	state.queue = slices.Insert(state.queue, i, waiter{r, rank, granted})
+	state.waiting.Add(1)
 	state.grantQueued()
 }
 
@@ -186,31 +188,28 @@ func (b *budget) isHeld(r *reservation) bool {
 // invariant. The caller holds mu.
 func (s *shareState) grantQueued() {
 	n := 0
-	for ; n < len(s.queue) && s.canGrant(s.queue[n].reservation.bytes); n++ {
+	for ; n < len(s.queue) && s.grant(s.queue[n].reservation.bytes, true); n++ {
 		w := s.queue[n]
-		s.used.Add(int64(w.reservation.bytes))
 		w.reservation.state = held
 		clock.Wake(w.granted)
 	}
 	s.queue = slices.Delete(s.queue, 0, n)
+	s.waiting.Add(-int64(n))
 }
 
 // forceAcquire makes r hold n bytes that are already allocated, such as a reply that is longer than its
 // estimate, in place of what r held before. That may exceed the share's capacity, and then delays later
 // grants. r must not be in the state queued.
 func (b *budget) forceAcquire(r *reservation, s share, n int) {
-	// The new bytes are added before the old ones are released, so that no waiter is granted memory in between.
-	state := &b.shares[s]
-	if s.isQueued() {
-		state.mu.Lock()
-		state.used.Add(int64(n))
-		state.mu.Unlock()
-	} else {
-		state.used.Add(int64(n))
+	counter := &b.shares[s].used
+	if s == perConnection {
+		counter = b.perConnectionBytes.Local()
 	}
+	// The new bytes are added before the old ones are released, so that no waiter is granted memory in between.
+	counter.Add(int64(n))
 	b.release(r)
 	if n > 0 {
-		*r = reservation{held, s, n}
+		*r = reservation{held, s, n, counter}
 	}
 }
 
@@ -221,20 +220,30 @@ func (b *budget) release(r *reservation) {
 		return
 	}
 	state := &b.shares[r.share]
-	if !r.share.isQueued() {
-		state.used.Add(-int64(r.bytes))
-		*r = reservation{}
-		return
-	}
-	state.mu.Lock()
-	defer state.mu.Unlock()
-	if r.state == queued {
-		state.queue = slices.DeleteFunc(state.queue, func(w waiter) bool { return w.reservation == r })
-	} else {
-		state.used.Add(-int64(r.bytes))
+	if !state.dequeue(r) {
+		r.countedIn.Add(-int64(r.bytes))
 	}
 	*r = reservation{}
-	state.grantQueued()
+	if state.waiting.Load() > 0 {
+		state.mu.Lock()
+		defer state.mu.Unlock()
+		state.grantQueued()
+	}
+}
+
+// dequeue takes r out of the queue, and reports whether it was there. If not, r is held.
+func (s *shareState) dequeue(r *reservation) bool {
+	if s.waiting.Load() == 0 {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if r.state != queued {
+		return false
+	}
+	s.queue = slices.DeleteFunc(s.queue, func(w waiter) bool { return w.reservation == r })
+	s.waiting.Add(-1)
+	return true
 }
 
 // usageExceedsFraction reports whether more than 1/divisor of a share is in use.
@@ -244,16 +253,21 @@ func (b *budget) usageExceedsFraction(s share, divisor int64) bool {
 
 // used returns the bytes held in all shares.
 func (b *budget) used() (n int64) {
-	for s := range b.shares {
-		n += b.shares[s].used.Load()
+	for s := range shareCount {
+		n += b.usedIn(s)
+	}
+	return n
+}
+
+func (b *budget) usedIn(s share) (n int64) {
+	if s != perConnection {
+		return b.shares[s].used.Load()
+	}
+	for shard := range b.perConnectionBytes.All {
+		n += shard.Load()
 	}
 	return n
 }
 
 // queueLength returns how many reservations wait for a share.
-func (b *budget) queueLength(s share) int {
-	state := &b.shares[s]
-	state.mu.Lock()
-	defer state.mu.Unlock()
-	return len(state.queue)
-}
+func (b *budget) queueLength(s share) int { return int(b.shares[s].waiting.Load()) }

@@ -2,8 +2,12 @@ package wire
 
 import (
 	"math/rand/v2"
+	"runtime"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 )
 
 // budgetModel performs random operations on a budget, and checks the invariant against its own list of
@@ -105,8 +109,9 @@ func (m *budgetModel) checkShares() {
 	}
 	for s := range shareCount {
 		state := &m.budget.shares[s]
-		m.require(state.used.Load() == used[s], "used is not the sum of the held reservations")
+		m.require(m.budget.usedIn(s) == used[s], "used is not the sum of the held reservations")
 		m.require(len(state.queue) == waiting[s], "the queue is not the set of queued reservations")
+		m.require(m.budget.queueLength(s) == waiting[s], "queueLength is not the length of the queue")
 		if waiting[s] > 0 {
 			first := int64(state.queue[0].reservation.bytes)
 			m.require(used[s] > 0 && used[s]+first > state.capacity, "the first reservation in a queue fits, but was not granted")
@@ -150,6 +155,78 @@ func TestBudgetCannotDeadlockWhenSharesAreTakenInOrder(t *testing.T) {
 			}
 			m.checkShares()
 		}
+	}
+}
+
+// finishes fails the test if work hangs.
+func finishes(t *testing.T, work func()) {
+	t.Helper()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		work()
+	}()
+	select {
+	case <-done:
+	case <-time.After(hangTimeout):
+		t.Fatal("the budget's callers hang")
+	}
+}
+
+func TestShareWithRoomTakesNoLock(t *testing.T) {
+	var b budget
+	b.init(modelLimit)
+	for s := readAhead; s < shareCount; s++ {
+		b.shares[s].mu.Lock()
+		finishes(t, func() {
+			var r reservation
+			if !b.tryAcquire(&r, s, 1) {
+				t.Errorf("tryAcquire(share %d) = false; want true", s)
+			}
+			b.forceAcquire(&r, s, 2)
+			b.release(&r)
+		})
+		b.shares[s].mu.Unlock()
+	}
+}
+
+// Callers with and without the lock race for one share. A lost grant would make one of them hang.
+func TestConcurrentCallersKeepTheBoundAndAreAllGranted(t *testing.T) {
+	const callers, s = 8, fetchReplies
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(callers))
+	var b budget
+	b.init(modelLimit)
+	capacity := b.shares[s].capacity
+	var heldBytes atomic.Int64
+	var wg sync.WaitGroup
+	for seed := range uint64(callers) {
+		wg.Go(func() {
+			random, granted := rand.New(rand.NewPCG(seed, 0)), make(chan struct{}, 1)
+			for range 2000 {
+				var r reservation
+				n := 1 + random.Int64N(capacity/2)
+				if !b.tryAcquire(&r, s, int(n)) {
+					b.acquire(&r, s, int(n), 0, granted)
+					if givesUp := random.IntN(4) == 0; givesUp {
+						b.release(&r)
+						continue
+					}
+					for !b.isHeld(&r) {
+						<-granted
+					}
+				}
+				if total := heldBytes.Add(n); total > capacity {
+					t.Errorf("callers hold %d bytes; want at most %d", total, capacity)
+				}
+				runtime.Gosched()
+				heldBytes.Add(-n)
+				b.release(&r)
+			}
+		})
+	}
+	finishes(t, wg.Wait)
+	if used, waiting := b.used(), b.queueLength(s); used != 0 || waiting != 0 {
+		t.Errorf("%d bytes are used and %d reservations wait at the end; want none", used, waiting)
 	}
 }
 
