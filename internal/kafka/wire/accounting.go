@@ -45,9 +45,8 @@ func (a *accounting) flush() {
 	}
 }
 
-// countReplyBytes counts written replies, for the server and their client. Any goroutine may call it.
+// countReplyBytes counts written replies for their client. Any goroutine may call it.
 func (c *Conn) countReplyBytes(n int) {
-	c.srv.cfg.Metrics.ReplyBytes.Add(int64(n))
 	c.accounting.meter.Count(traffic.Counts{BytesOut: int64(n)})
 }
 

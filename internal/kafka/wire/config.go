@@ -65,7 +65,6 @@ type Listener struct {
 type Metrics struct {
 	Accepted, Refused, IdleClosed obs.Counter
 	Connections                   obs.Gauge
-	RequestBytes, ReplyBytes      obs.Counter
 	BadFrames                     obs.Counter
 	Requests                      [maxAPIKey + 1]requests.Metrics
 

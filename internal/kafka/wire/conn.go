@@ -88,6 +88,7 @@ type Conn struct {
 	pieceMemory        reservation // for a buffer that copies a file or encrypts; see pieceSize
 	lastFetchReplySize int         // the memory that the last fetch's reply required
 	refusedRecordBytes int         // what ReserveRecords has refused the current fetch
+	nextThrottleLog    time.Time   // Mute logs nothing before this time
 	closeReason        string      // if not empty, the connection closes and logs this reason
 
 	pipeline   pipeline
@@ -278,6 +279,5 @@ func (c *Conn) readMore() error {
 	c.writePos += n
 	c.lastReadTime = time.Now()
 	c.lastActivityMs.Store(c.srv.uptimeMs(c.lastReadTime))
-	c.srv.cfg.Metrics.RequestBytes.Add(int64(n))
 	return nil
 }

@@ -35,9 +35,22 @@ func (r *Request) Mute(d time.Duration) {
 		r.Conn.accounting.meter.Throttled(d)
 		r.Conn.srv.longMutes.record(d)
 		r.Conn.srv.cfg.Metrics.QuotaWaits.Inc()
-		r.Conn.srv.limitedLog.Info("throttling a client that has exceeded its quota",
-			append(r.Trace().Client.Attrs(), "api", kmsg.NameForKey(r.Key), "delay", d.Round(time.Millisecond))...)
+		r.logThrottle(d)
 	}
+}
+
+// throttleLogInterval is the least time between a connection's attempts to log that it is throttled. A client
+// at its quota is throttled with most requests, and the log's rate limit has one lock for all connections.
+const throttleLogInterval = 10 * time.Second
+
+func (r *Request) logThrottle(d time.Duration) {
+	c := r.Conn
+	if r.Received.Before(c.nextThrottleLog) {
+		return
+	}
+	c.nextThrottleLog = r.Received.Add(throttleLogInterval)
+	c.srv.limitedLog.Info("throttling a client that has exceeded its quota",
+		append(r.Trace().Client.Attrs(), "api", kmsg.NameForKey(r.Key), "delay", d.Round(time.Millisecond))...)
 }
 
 // BusyTime returns how long the request has kept a thread busy: the duration of its Serve function, or the
