@@ -75,14 +75,19 @@ type queue[T any] struct {
 	pools []*peer.Pool[meta.NodeID] // each has one connection to each broker
 	wg    sync.WaitGroup
 
-	mu      sync.Mutex
-	brokers map[meta.NodeID]*destination[T] // nil after Close
+	brokers sync.Map // from meta.NodeID to *destination[T]; changed only under mu
+
+	mu     sync.Mutex // taken before a destination's; only a broker's first item needs it
+	closed bool
 }
 
 type destination[T any] struct {
-	id    meta.NodeID
-	busy  []bool // for each pool
-	items []T
+	id meta.NodeID
+
+	mu     sync.Mutex // guards the fields below
+	closed bool
+	busy   []bool // for each pool
+	items  []T
 
 	sentAt   time.Time     // of the latest request
 	spacing  time.Duration // between the starts of requests that overlap
@@ -101,7 +106,7 @@ func NewUnorderedQueue[T any](cfg Config, name string, send Sender[T]) Queue[T] 
 }
 
 func newQueue[T any](cfg Config, name string, send Sender[T], connections int) Queue[T] {
-	q := &queue[T]{log: obs.RateLimited(cfg.Log), send: send, brokers: map[meta.NodeID]*destination[T]{}}
+	q := &queue[T]{log: obs.RateLimited(cfg.Log), send: send}
 	clientID := fmt.Sprintf("broker-%d-%s", cfg.Self, name)
 	for range connections {
 		q.pools = append(q.pools, &peer.Pool[meta.NodeID]{
@@ -122,7 +127,13 @@ func (q *queue[T]) Add(to meta.NodeID, item T) {
 
 func (q *queue[T]) Close() {
 	q.mu.Lock()
-	q.brokers = nil
+	q.closed = true
+	for _, value := range q.brokers.Range {
+		d := value.(*destination[T])
+		d.mu.Lock()
+		d.closed = true
+		d.mu.Unlock()
+	}
 	q.mu.Unlock()
 	for _, pool := range q.pools {
 		pool.Close()
@@ -130,16 +141,24 @@ func (q *queue[T]) Close() {
 	q.wg.Wait()
 }
 
-func (q *queue[T]) enqueue(to meta.NodeID, item T) error {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if q.brokers == nil {
-		return peer.ErrClosed
+// destination returns the state for a broker, and creates it for the broker's first item.
+func (q *queue[T]) destination(id meta.NodeID) *destination[T] {
+	value, ok := q.brokers.Load(id)
+	if !ok {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		d := &destination[T]{id: id, closed: q.closed, busy: make([]bool, len(q.pools)), spacing: minSpacing}
+		value, _ = q.brokers.LoadOrStore(id, d)
 	}
-	d := q.brokers[to]
-	if d == nil {
-		d = &destination[T]{id: to, busy: make([]bool, len(q.pools)), spacing: minSpacing}
-		q.brokers[to] = d
+	return value.(*destination[T])
+}
+
+func (q *queue[T]) enqueue(to meta.NodeID, item T) error {
+	d := q.destination(to)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.closed {
+		return peer.ErrClosed
 	}
 	if len(d.items) >= maxQueued {
 		return ErrQueueFull
@@ -150,7 +169,7 @@ func (q *queue[T]) enqueue(to meta.NodeID, item T) error {
 }
 
 // dispatch sends the waiting items on the first idle connection: at once if no request is in flight, and
-// otherwise d.spacing after the latest. The caller holds q.mu.
+// otherwise d.spacing after the latest. The caller holds d.mu.
 func (q *queue[T]) dispatch(d *destination[T]) {
 	idle := slices.Index(d.busy, false)
 	if len(d.items) == 0 || idle < 0 {
@@ -166,8 +185,8 @@ func (q *queue[T]) dispatch(d *destination[T]) {
 		if pool := q.pools[idle]; idle == 0 || pool.Do(context.Background(), d.id, connect) == nil {
 			q.deliver(d, pool)
 		}
-		q.mu.Lock()
-		defer q.mu.Unlock()
+		d.mu.Lock()
+		defer d.mu.Unlock()
 		d.busy[idle] = false
 		q.dispatch(d)
 	})
@@ -185,8 +204,8 @@ func (q *queue[T]) dispatchAfter(d *destination[T], wait time.Duration) {
 	}
 	d.timerSet = true
 	time.AfterFunc(wait, func() {
-		q.mu.Lock()
-		defer q.mu.Unlock()
+		d.mu.Lock()
+		defer d.mu.Unlock()
 		d.timerSet = false
 		q.dispatch(d)
 	})
@@ -194,17 +213,17 @@ func (q *queue[T]) dispatchAfter(d *destination[T], wait time.Duration) {
 
 // deliver makes one request, and puts the items that it had no room for back at the head of the queue.
 func (q *queue[T]) deliver(d *destination[T], pool *peer.Pool[meta.NodeID]) {
-	q.mu.Lock()
+	d.mu.Lock()
 	batch := slices.Clone(d.items[:min(len(d.items), maxBatch)])
 	d.items = slices.Delete(d.items, 0, len(batch))
-	q.mu.Unlock()
+	d.mu.Unlock()
 	if len(batch) == 0 {
 		return
 	}
 	began := time.Now()
 	deferred := q.send(func(req kmsg.Request) (kmsg.Response, error) { return q.call(pool, d.id, req) }, batch)
-	q.mu.Lock()
-	defer q.mu.Unlock()
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	d.spacing = min(max(time.Since(began)/maxConnections, minSpacing), maxSpacing)
 	d.items = slices.Insert(d.items, 0, deferred...)
 }

@@ -75,6 +75,26 @@ func reportErrors(call Call, items []chan error) []chan error {
 	return nil
 }
 
+func TestBrokersShareNoLock(t *testing.T) {
+	cfg, _ := silentBroker(t)
+	q := NewQueue(cfg, "test", reportErrors).(*queue[chan error])
+	defer q.Close()
+	const other, unknown = 2, 3 // A request to an unknown broker fails at once.
+	q.destination(unknown)
+	d := q.destination(other)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	item := make(chan error, 1)
+	go q.Add(unknown, item)
+	select {
+	case <-item:
+	case <-time.After(5 * time.Minute):
+		t.Error("an item waits for the lock of the queue or of another broker")
+	}
+}
+
 func TestFencingEndsTheRequestsToABroker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg, fence := silentBroker(t)
