@@ -25,6 +25,10 @@ func SetLimit(bytes int64) { limit.Store(bytes) }
 
 // Pace reports that the caller allocates about n bytes. If the process is over its limit, Pace waits until
 // the garbage is returned to the system.
+//
+// The counter and the lock belong to the whole process, as the limit does: all who allocate must wait for the
+// collection. Requests that find their buffers in a pool do not call Pace, and the others take the lock only
+// when a check is due.
 func Pace(n int) {
 	most := limit.Load()
 	step := most / checksPerLimit
