@@ -25,19 +25,21 @@ type Metrics struct {
 
 	Recent traffic.Ledger // by client and by partition
 
-	BytesIn, BytesOut, BytesRejected   obs.Counter
-	MessagesIn                         obs.Counter
-	ProducePartitions, FetchPartitions obs.Counter // partitions in requests: Apache's Total…RequestsPerSec
-	FailedProduce                      obs.Counter // Apache's FailedProduceRequestsPerSec
-	FetchExpired, ProduceExpired       obs.Counter // parked requests that timed out
-	ParkedFetch, ParkedProduce         obs.Gauge
-	FetchSessions                      obs.Gauge
-	ParkedShareFetch                   obs.Gauge
-	ShareFetchResumes                  obs.Counter   // parked ShareFetch requests that were resumed
-	ShareFetchTopics, ShareAckTopics   obs.Counter   // topics in requests: Apache's Total…RequestsPerSec
-	FailedShareFetch, FailedShareAck   obs.Counter   // topics in requests that had a failure
-	ShareWrites                        obs.Histogram // latency of writes to this broker's share coordinators
-	ProducerIDs, ProducerIDBlocks      obs.Counter
+	BytesIn, BytesOut, MessagesIn obs.ShardedCounter
+	// These count the partitions in requests, as Apache's Total…RequestsPerSec do.
+	ProducePartitions, FetchPartitions obs.ShardedCounter
+
+	BytesRejected                    obs.Counter
+	FailedProduce                    obs.Counter // Apache's FailedProduceRequestsPerSec
+	FetchExpired, ProduceExpired     obs.Counter // parked requests that timed out
+	ParkedFetch, ParkedProduce       obs.Gauge
+	FetchSessions                    obs.Gauge
+	ParkedShareFetch                 obs.Gauge
+	ShareFetchResumes                obs.Counter   // parked ShareFetch requests that were resumed
+	ShareFetchTopics, ShareAckTopics obs.Counter   // topics in requests: Apache's Total…RequestsPerSec
+	FailedShareFetch, FailedShareAck obs.Counter   // topics in requests that had a failure
+	ShareWrites                      obs.Histogram // latency of writes to this broker's share coordinators
+	ProducerIDs, ProducerIDBlocks    obs.Counter
 }
 
 // CountReadError reports a failed read with Partition.ReportReadError, and returns the error code for the
