@@ -96,7 +96,7 @@ func (r *repairer) repairLoop(ctx context.Context) {
 		for p := range r.Table().Replicated {
 			// A disk that begins to hang during a repair still holds up the others. An abandoned repair could
 			// run beside the next one.
-			if d := p.Dir(); d != nil && d.Unresponsive() {
+			if isOnHungDisk(p) {
 				continue
 			}
 			if !r.repairAll(ctx, p) {

@@ -171,6 +171,11 @@ func (r *repairer) scrubUnlessStalled(p *partition.Partition, from batch.Offset)
 	return step.next, step.read
 }
 
+func isOnHungDisk(p *partition.Partition) bool {
+	d := p.Dir()
+	return d != nil && d.Unresponsive()
+}
+
 // isBeyondRepair reports whether Scrub has met damage that it cannot confine to a hole.
 func isBeyondRepair(err error) bool {
 	return errors.Is(err, seglog.ErrCorrupt) || errors.Is(err, io.ErrUnexpectedEOF)
@@ -240,6 +245,9 @@ func (r *repairer) checkStuckFollowers() {
 	}
 	var due []position
 	for at, check := range lagging {
+		if isOnHungDisk(at.partition) {
+			continue // A step would verify nothing, so it must not count.
+		}
 		if _, stuck := r.lagging[at]; stuck && check.steps < maxFollowerSteps {
 			due = append(due, at)
 		}

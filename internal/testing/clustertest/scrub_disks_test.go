@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 )
 
@@ -100,4 +101,39 @@ func TestScrub_APastHangDelaysNoOtherScrub(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		wantRepairOfTwo(t, n)
 	})
+}
+
+// The rounds in which the leader's disk hangs verify nothing, so they must not use up a follower's steps.
+func TestDisk_StuckFollowerRevealsDamageAfterAHang(t *testing.T) {
+	t.Parallel()
+	config := Config{Controllers: 1, Brokers: 2, Properties: []string{"kalda.log.scrub.bytes.per.second=0"}}
+	for _, hang := range []time.Duration{30 * time.Second, 3 * time.Minute} {
+		t.Run(hang.String(), func(t *testing.T) {
+			Run(t, config, func(t *testing.T, c *Cluster) {
+				leader, follower := c.Node(2), c.Node(3)
+				c.CreateTopicOn("t", []int32{2, 3})
+				c.CreateTopicOn("u", []int32{2})
+				c.Produce("u", 0, "other")
+				c.Produce("t", 0, "first")
+				c.AwaitConverged("t", 0)
+				follower.Stop()
+				c.Produce("t", 0, "damaged")
+				c.Produce("t", 0, "last")
+				editSegment(t, leader, firstSegment, corruptText("damaged"))
+				hung, resume := context.WithCancel(t.Context())
+				defer resume()
+				c.Consume("u", 0) // The check of this consumer is the read that hangs.
+				leader.Faults().Fail(vfstest.OpRead, "/u-0/", 1, vfstest.Fault{Until: hung.Done(), Forever: true})
+				time.Sleep(15 * time.Second)
+				follower.Start()
+				time.Sleep(hang)
+				resume()
+				time.Sleep(5 * time.Minute)
+				if !strings.Contains(leader.Log(), "damaged records") {
+					copied, err := vfs.ReadFile(follower.Disk, firstSegment)
+					t.Errorf("the leader has not found the damage; the follower has %q, %v", copied, err)
+				}
+			})
+		})
+	}
 }
