@@ -20,9 +20,9 @@ type groupSurveys struct {
 	isWhole   bool                    // Some survey has reached the last group.
 }
 
-// hadFailedCall reports whether the last survey failed for another cause than its lack of time.
+// hadFailedCall reports whether the last survey failed for another cause than its own bounds.
 func (s *groupSurveys) hadFailedCall() bool {
-	return s.failure != nil && !errors.Is(s.failure, errUnfinished)
+	return s.failure != nil && !errors.Is(s.failure, errUnfinished) && !errors.Is(s.failure, errTooManyReads)
 }
 
 // forgetIfStale begins anew if nobody has asked for long. One survey may renew only a part of the groups.

@@ -85,7 +85,7 @@ func TestAScrapeAsksAllOnceANeighbourHasABrokenLink(t *testing.T) {
 }
 
 func TestAScrapeAsksAllOnceItsSurveyOfGroupsHasAFailedCall(t *testing.T) {
-	for failure, want := range map[error]int{context.DeadlineExceeded: 30, errUnfinished: 5} {
+	for failure, want := range map[error]int{context.DeadlineExceeded: 30, errUnfinished: 5, errTooManyReads: 5} {
 		k := &Collector{groups: groupSurveys{failure: failure}}
 		if asked, _ := scrapeWith(k, kaldaReports(30)); len(asked) != want {
 			t.Errorf("after %q, node 0 asks %d brokers; want %d", failure, len(asked), want)
