@@ -20,7 +20,8 @@ const (
 // An ordinary batch takes at most a quarter of the Gate's bytes. It reserves the size that its compressed
 // form suggests, and is decompressed with that size as its limit. If it turns out larger, it gives the
 // reservation back and starts again with a whole quarter. Batches that are larger still pass one at a time,
-// beside the ordinary ones. No caller waits while it holds a reservation, so callers cannot deadlock.
+// beside the ordinary ones. An lz4 batch also reserves the room that its decoder needs for a block, which is
+// up to 4 MiB. No caller waits while it holds a reservation, so callers cannot deadlock.
 //
 // A goroutine must close its Reader before it opens another through the same Gate.
 type Gate struct {
