@@ -4,29 +4,23 @@ package lifecycle
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
 	"os"
-	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
 
-	"github.com/kalda/kalda/test/launch"
+	"github.com/kalda/kalda/test/operator"
 	"github.com/kalda/kalda/test/suite"
 )
 
 // scrapeInterval is also the interval of the rules.
 const scrapeInterval = 3 * time.Second
 
-// monitor is a site's Prometheus, with the job that kalda init wrote and the project's alert rules, unchanged.
+// monitor is a site's Prometheus, and knows which alerts are excused.
 type monitor struct {
-	*launch.Process
-	site    *site
-	address string
+	*operator.Prometheus
+	site *site
 
 	planned          time.Time // since when no alert may fire
 	excusedElections int       // the unclean elections that the nodes had logged by then
@@ -40,57 +34,13 @@ const uncleanAlert = "KafkaUncleanElection"
 const latencyAlert = "KafkaProduceSlow"
 
 func startMonitor(s *site) *monitor {
-	m := &monitor{Process: s.NewProcess(s.name + "-prometheus"), site: s, planned: time.Now()}
-	m.address = fmt.Sprint("127.0.0.1:", s.Port())
-	suite.Must(s.T, m.configure())
-	suite.Must(s.T, m.Spawn(nil, "prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=data",
-		"--web.listen-address="+m.address, "--log.level=warn"))
-	return m
-}
-
-func (m *monitor) configure() error {
-	job, err := os.ReadFile(m.site.path("prometheus.yml"))
-	if err != nil {
-		return err
-	}
-	config := fmt.Appendf(job, "global: {scrape_interval: %v, evaluation_interval: %[1]v}\nrule_files: [%q]\n",
-		scrapeInterval, filepath.Join(m.Env.Root, "packaging/prometheus/alerts.yml"))
-	return errors.Join(os.WriteFile(filepath.Join(m.Dir, "prometheus.yml"), config, 0o600),
-		m.Env.Run(m.Dir, nil, "cp", m.site.path("ca.crt"), "."))
-}
-
-// reload gives Prometheus the files that kalda init has changed.
-func (m *monitor) reload() { suite.Must(m.site.T, m.configure(), m.Signal(syscall.SIGHUP)) }
-
-func (m *monitor) get(path string, data any) error {
-	client := http.Client{Timeout: clientLimit}
-	response, err := client.Get("http://" + m.address + "/api/v1/" + path)
-	if err != nil {
-		return err
-	}
-	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		return fmt.Errorf("Prometheus answers %s with %s", path, response.Status)
-	}
-	return json.NewDecoder(response.Body).Decode(&struct{ Data any }{data})
-}
-
-// query returns the labels of each series of the result.
-func (m *monitor) query(expression string) (series []string, _ error) {
-	var data struct {
-		Result []struct{ Metric map[string]string }
-	}
-	err := m.get("query?query="+url.QueryEscape(expression), &data)
-	for _, result := range data.Result {
-		series = append(series, fmt.Sprint(result.Metric))
-	}
-	return series, err
+	return &monitor{Prometheus: s.StartPrometheus(scrapeInterval), site: s, planned: time.Now()}
 }
 
 // checkScraped passes once Prometheus has got every node's findings after that time.
 func (m *monitor) checkScraped(since time.Time) error {
 	const fresh = `count by (instance) (timestamp(kalda_health_finding) * 1000 > %d)`
-	scraped, err := m.query(fmt.Sprintf(fresh, since.UnixMilli()))
+	scraped, err := m.Query(fmt.Sprintf(fresh, since.UnixMilli()))
 	if err == nil && len(scraped) != len(m.site.members()) {
 		return fmt.Errorf("Prometheus has the findings of only %v", scraped)
 	}
@@ -109,7 +59,7 @@ func (m *monitor) checkQuiet(since time.Time) error {
 			}
 		}
 	}
-	if err := m.get("rules", &data); err != nil || len(data.Groups) == 0 {
+	if err := m.Get("rules", &data); err != nil || len(data.Groups) == 0 {
 		return errors.Join(errors.New("Prometheus shows no rules"), err)
 	}
 	var faults []string
@@ -126,7 +76,7 @@ func (m *monitor) checkQuiet(since time.Time) error {
 			}
 		}
 	}
-	return summarize(faults)
+	return operator.Summarize(faults)
 }
 
 // checkNoneFired also finds an alert that has fired and has ended since.
@@ -135,7 +85,7 @@ func (m *monitor) checkNoneFired() error {
 		return errors.New("a node has logged an unclean election, which fires " + uncleanAlert)
 	}
 	const firing = `count_over_time(ALERTS{alertstate="firing", alertname!=%q}[%dms])`
-	fired, err := m.query(fmt.Sprintf(firing, uncleanAlert, time.Since(m.planned).Milliseconds()+1))
+	fired, err := m.Query(fmt.Sprintf(firing, uncleanAlert, time.Since(m.planned).Milliseconds()+1))
 	if len(fired) > 0 {
 		return fmt.Errorf("alerts have fired: %v", fired)
 	}
@@ -144,9 +94,9 @@ func (m *monitor) checkNoneFired() error {
 
 // awaitQuiet waits until the rules find nothing in scrapes after that time.
 func (m *monitor) awaitQuiet(since time.Time) {
-	m.site.await(func() error { return m.checkScraped(since) })
+	m.site.Await(func() error { return m.checkScraped(since) })
 	scraped := time.Now()
-	m.site.await(func() error { return m.checkQuiet(scraped) })
+	m.site.Await(func() error { return m.checkQuiet(scraped) })
 }
 
 // excuseOutage waits for the end of a power cut's alerts.

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/kalda/kalda/test/operator"
 )
 
 // audit checks that the site holds a history's records, schemas and committed offsets.
@@ -28,34 +30,12 @@ func (s *site) readRecords() (contents, error) {
 	defer cancel()
 	client := s.newClient(alice, kgo.KeepControlRecords(), kgo.FetchMaxWait(200*time.Millisecond))
 	defer client.Close()
-	admin := kadm.NewClient(client)
-	starts, errStarts := admin.ListStartOffsets(ctx, orders, payments)
-	ends, errEnds := admin.ListCommittedOffsets(ctx, orders, payments)
-	if err := errors.Join(errStarts, errEnds, starts.Error(), ends.Error()); err != nil {
-		return nil, fmt.Errorf("listing the offsets: %w", err)
-	}
-	unread := map[partition]int64{}
-	ends.Each(func(end kadm.ListedOffset) {
-		if end.Offset > starts[end.Topic][end.Partition].Offset {
-			unread[partition{end.Topic, end.Partition}] = end.Offset
-		}
-	})
-	client.AddConsumeTopics(orders, payments)
 	stored := contents{}
-	for len(unread) > 0 {
-		fetches := client.PollFetches(ctx)
-		if err := fetches.Err(); err != nil {
-			return nil, fmt.Errorf("reading up to %v: %w", unread, err)
-		}
-		for _, r := range fetches.Records() {
-			at := positionOf(r)
-			if !r.Attrs.IsControl() {
-				stored[string(r.Key)] = append(stored[string(r.Key)], at)
-			}
-			if at.offset+1 >= unread[at.partition] {
-				delete(unread, at.partition)
-			}
-		}
+	err := operator.ReadAll(ctx, client, []string{orders, payments}, func(r *kgo.Record) {
+		stored[string(r.Key)] = append(stored[string(r.Key)], positionOf(r))
+	})
+	if err != nil {
+		return nil, err
 	}
 	return stored, nil
 }
@@ -84,7 +64,7 @@ func (s *site) checkSchemas(want history) error {
 			}
 		}
 	}
-	return summarize(faults)
+	return operator.Summarize(faults)
 }
 
 func (s *site) checkCommits(want history) error {
@@ -100,5 +80,5 @@ func (s *site) checkCommits(want history) error {
 			faults = append(faults, fmt.Sprintf("the group committed %v, but is back at %d", position{p, offset}, got))
 		}
 	}
-	return summarize(faults)
+	return operator.Summarize(faults)
 }

@@ -3,21 +3,15 @@
 package lifecycle
 
 import (
-	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
-	"os"
-	"regexp"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/kalda/kalda/test/operator"
 	"github.com/kalda/kalda/test/suite"
 )
 
@@ -37,25 +31,7 @@ func (s *site) passwordOf(user string) string {
 	if user != "admin" {
 		return user + "-secret"
 	}
-	profile, err := os.ReadFile(s.path("admin.properties"))
-	suite.Must(s.T, err)
-	return string(regexp.MustCompile(`password="(.*)"`).FindSubmatch(profile)[1])
-}
-
-func login(user, password string) kgo.Opt {
-	return kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha512Mechanism())
-}
-
-// dial trusts only the authorities that the site's ca.crt holds now.
-func (s *site) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	authorities, err := os.ReadFile(s.path("ca.crt"))
-	if err != nil {
-		return nil, err
-	}
-	config := &tls.Config{RootCAs: x509.NewCertPool()}
-	config.RootCAs.AppendCertsFromPEM(authorities)
-	dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: 10 * time.Second}, Config: config}
-	return dialer.DialContext(ctx, network, address)
+	return s.Password("admin.properties")
 }
 
 // metadataAge is how long a client remembers a broker that has left. The usual five minutes are a whole life here.
@@ -70,7 +46,8 @@ func (s *site) bootstrapServers() (addresses []string) {
 
 func (s *site) newClient(user string, options ...kgo.Opt) *kgo.Client {
 	client, err := kgo.NewClient(append(options,
-		kgo.SeedBrokers(s.bootstrapServers()...), kgo.Dialer(s.dial), login(user, s.passwordOf(user)),
+		kgo.SeedBrokers(s.bootstrapServers()...), kgo.Dialer(s.Dial),
+		operator.Login(user, s.passwordOf(user)),
 		kgo.MetadataMinAge(250*time.Millisecond), kgo.MetadataMaxAge(metadataAge), kgo.RetryTimeout(clientLimit),
 		kgo.ClientID(user), kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
 	suite.Must(s.T, err)
@@ -79,7 +56,7 @@ func (s *site) newClient(user string, options ...kgo.Opt) *kgo.Client {
 
 // newWebClient connects anew for each request, and so checks the server's certificate each time.
 func (s *site) newWebClient() *http.Client {
-	transport := &http.Transport{DialTLSContext: s.dial, DisableKeepAlives: true}
+	transport := &http.Transport{DialTLSContext: s.Dial, DisableKeepAlives: true}
 	return &http.Client{Transport: transport, Timeout: clientLimit}
 }
 

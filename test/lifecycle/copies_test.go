@@ -11,17 +11,18 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kalda/kalda/test/operator"
 	"github.com/kalda/kalda/test/suite"
 )
 
 func (l *life) backUp() {
 	if l.switchedBack {
-		l.cluster.admin(takeBackup.with("--start-over '.*'"))
+		l.cluster.Admin(takeBackup.With("--start-over '.*'"))
 	} else {
-		l.cluster.admin(takeBackup)
+		l.cluster.Admin(takeBackup)
 	}
 	l.switchedBack = false
-	l.cluster.admin(verifyBackup)
+	l.cluster.Admin(verifyBackup)
 }
 
 // newSecondSite starts a cluster of one node or three.
@@ -37,10 +38,10 @@ func (l *life) restore() {
 	l.backUp()
 	want.writes = l.ledger.snapshot().writes.asOf(begin)
 	s := l.newSecondSite("new")
-	l.cluster.admin(restoreBackup)
-	l.await(func() error { return s.audit(want) })
+	l.cluster.Admin(restoreBackup)
+	l.Await(func() error { return s.audit(want) })
 
-	restored := &life{operator: l.operator, ledger: &ledger{history: want}}
+	restored := &life{Operator: l.Operator, ledger: &ledger{history: want}}
 	restored.load = startLoad(s, restored.ledger)
 	restored.judge()
 	restored.stopLoad()
@@ -48,39 +49,41 @@ func (l *life) restore() {
 }
 
 // inFull adapts a command that names the cluster by its first node, which may have been removed.
-func (l *life) inFull(c command) command { return c.naming("kafka1", l.cluster.members()[0].Name) }
+func (l *life) inFull(c operator.Command) operator.Command {
+	return c.Naming("kafka1", l.cluster.members()[0].Name)
+}
 
 // failOverAndBack cuts the cluster's power under load. What the mirror had not copied by then must be on the old
 // cluster when it returns, and the mirror's status must point to it.
 func (l *life) failOverAndBack() {
 	standby := l.newSecondSite("standby")
 	standby.grantRights()
-	mirror := l.serve("mirror", l.inFull(keepStandby))
+	mirror := l.Serve("mirror", l.inFull(keepStandby))
 	copied := l.ledger.snapshot()
-	l.await(func() error { return standby.audit(copied) })
+	l.Await(func() error { return standby.audit(copied) })
 	standby.monitor.awaitQuiet(time.Now())
-	l.run(rehearse)
+	l.Do(rehearse)
 	if l.random.IntN(2) == 0 { // Otherwise the mirror is rarely behind.
 		suite.Must(l.T, mirror.Signal(syscall.SIGSTOP))
-		l.await(l.load.progress())
+		l.Await(l.load.progress())
 	}
-	suite.Must(l.T, l.load.failures.take(), l.cluster.monitor.checkNoneFired())
+	suite.Must(l.T, l.load.failures.Take(), l.cluster.monitor.checkNoneFired())
 
 	l.cluster.cutPower()
 	suite.Must(l.T, mirror.Signal(syscall.SIGCONT))
 	l.load.abandon()
-	suite.Must(l.T, l.load.violations.take())
+	suite.Must(l.T, l.load.violations.Take())
 	atOutage := l.ledger.snapshot()
-	l.logf("%s", l.run(failOver.set("STANDBY", standby.members()[0].address(clientPort))))
+	l.Logf("%s", l.Do(failOver.Set("STANDBY", standby.members()[0].address(clientPort))))
 	suite.Must(l.T, mirror.Stop(syscall.SIGTERM))
 	uncopied := l.forgetUncopied(standby, copied)
 	l.load = startLoad(standby, l.ledger)
 	l.judge()
 
 	l.cluster.recover()
-	l.await(func() error { return l.cluster.audit(atOutage) })
-	status, _ := l.try(l.inFull(listUncopied)) // It exits with 1 if it lists any.
-	l.logf("%d acknowledged records are only on the old cluster:\n%s", len(uncopied), status)
+	l.Await(func() error { return l.cluster.audit(atOutage) })
+	status, _ := l.Try(l.inFull(listUncopied)) // It exits with 1 if it lists any.
+	l.Logf("%d acknowledged records are only on the old cluster:\n%s", len(uncopied), status)
 	suite.Must(l.T, checkListed(uncopied, status))
 	l.switchBack(standby)
 }
@@ -123,18 +126,18 @@ func checkListed(uncopied writes, status string) error {
 			faults = append(faults, fmt.Sprintf("%s is lost: the status does not list %v", key, w.position))
 		}
 	}
-	return summarize(faults)
+	return operator.Summarize(faults)
 }
 
 func (l *life) switchBack(standby *site) {
 	s := l.cluster
-	s.admin(unlockSchemas)
-	s.admin(deleteTopics.set("TOPICS", orders+"|"+payments+"|_schemas"))
-	mirror := l.serve("mirror-back", s.withProfile(mirrorBack))
+	s.Admin(unlockSchemas)
+	s.Admin(deleteTopics.Set("TOPICS", orders+"|"+payments+"|_schemas"))
+	mirror := l.Serve("mirror-back", s.WithProfile(mirrorBack))
 	copied := l.ledger.snapshot()
-	l.await(func() error { return s.audit(copied) })
+	l.Await(func() error { return s.audit(copied) })
 	l.stopLoad()
-	s.admin(promoteBack)
+	s.Admin(promoteBack)
 	suite.Must(l.T, mirror.Stop(syscall.SIGTERM), standby.monitor.checkNoneFired())
 	standby.dismantle()
 	l.switchedBack = true

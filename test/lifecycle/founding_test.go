@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kalda/kalda/test/launch"
+	"github.com/kalda/kalda/test/operator"
 	"github.com/kalda/kalda/test/suite"
 )
 
@@ -19,8 +20,8 @@ func (l *life) begin(binary string) {
 	s := l.newSite("cluster", "kafka", 3, binary)
 	l.cluster = s
 	l.oldNode = stranger{name: "a retired certificate", certificates: s.certificate("peer"), ports: nodePorts}
-	s.admin(createTopic)
-	s.admin(createTopic.naming(payments, orders))
+	s.Admin(createTopic)
+	s.Admin(createTopic.Naming(payments, orders))
 	s.grantRights()
 	l.expiring = l.writeOldPayments(60 * day)
 	l.writeOldPayments(20 * day) // A broker with the default retention would delete these too.
@@ -29,15 +30,16 @@ func (l *life) begin(binary string) {
 }
 
 // newSite starts a cluster, and adds the users. Today's binary formats the disks, whichever one serves them.
-func (o *operator) newSite(name, prefix string, size int, binary string) *site {
-	s := &site{operator: o, name: name, prefix: prefix}
+func (l *life) newSite(name, prefix string, size int, binary string) *site {
+	s := &site{Site: l.Site(name), prefix: prefix}
 	var nodes []*node
 	for i := range size {
 		nodes = append(nodes, s.newMachine(i+1, true))
 	}
 	s.setMembers(nodes)
 	machines := launch.List(nodes, func(n *node) string { return n.Name })
-	s.run(initCluster.naming("cluster", name).naming("kafka1,kafka2,kafka3", machines).with(initOptions...))
+	create := operator.InitCluster.Naming("cluster", name).Naming("kafka1,kafka2,kafka3", machines)
+	s.Do(create.With(initOptions...))
 	s.strangers = s.usualStrangers()
 	s.monitor = startMonitor(s)
 	for _, n := range nodes {
@@ -46,17 +48,17 @@ func (o *operator) newSite(name, prefix string, size int, binary string) *site {
 	}
 	s.startAll()
 	for _, user := range []string{shop, till, alice, visitor} {
-		s.admin(addUser.naming(shop, user).set("PASSWORD", s.passwordOf(user)))
+		s.Admin(operator.AddUser.Naming(shop, user).Set("PASSWORD", s.passwordOf(user)))
 	}
 	return s
 }
 
 func (s *site) grantRights() {
-	s.admin(allowTransactions.naming(shop, till))
-	s.admin(allowProducer.naming(shop, till).naming("orders-", payments))
-	s.admin(allowProducer)
-	s.admin(allowConsumer.naming("orders-us", orders))
-	s.admin(allowConsumer.naming("orders-us", payments))
+	s.Admin(allowTransactions.Naming(shop, till))
+	s.Admin(allowProducer.Naming(shop, till).Naming("orders-", payments))
+	s.Admin(allowProducer)
+	s.Admin(allowConsumer.Naming("orders-us", orders))
+	s.Admin(allowConsumer.Naming("orders-us", payments))
 }
 
 // writeOldPayments writes a record of that age to each partition. A much newer record starts another segment.

@@ -4,11 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/kalda/kalda/test/operator"
 )
 
 // outcome is what a producer knows about a record.
@@ -116,7 +117,7 @@ func (all writes) checkStored(stored contents) error {
 			faults = append(faults, fmt.Sprintf("%s is visible without the rest of its transaction", key))
 		}
 	}
-	return summarize(faults)
+	return operator.Summarize(faults)
 }
 
 // checkConsumed compares the writes with what the group has received.
@@ -130,19 +131,7 @@ func (all writes) checkConsumed() error {
 			faults = append(faults, fmt.Sprintf("the group has received %s, which was aborted", key))
 		}
 	}
-	return summarize(faults)
-}
-
-func summarize(faults []string) error {
-	const shown = 10
-	if len(faults) == 0 {
-		return nil
-	}
-	slices.Sort(faults)
-	if len(faults) > shown {
-		faults = append(faults[:shown], fmt.Sprintf("and %d more", len(faults)-shown))
-	}
-	return errors.New(strings.Join(faults, "\n"))
+	return operator.Summarize(faults)
 }
 
 func TestLedgerNamesEachFault(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kalda/kalda/test/hosts"
 	"github.com/kalda/kalda/test/launch"
+	"github.com/kalda/kalda/test/operator"
 	"github.com/kalda/kalda/test/suite"
 )
 
@@ -70,7 +71,7 @@ func namesOf(steps []step) string { return launch.List(steps, func(s step) strin
 
 // life is the state of one seed.
 type life struct {
-	*operator
+	*operator.Operator
 	random  *rand.Rand
 	cluster *site
 	ledger  *ledger
@@ -110,25 +111,25 @@ func live(t *testing.T) {
 	l := newLife(t)
 	steps := chooseSteps(t, shuffle(l.random))
 	steps = slices.Insert(steps, 0, step{"upgrade", (*life).upgrade})
-	l.logf("seed %d: %s", suite.Seed(), namesOf(steps))
+	l.Logf("seed %d: %s", suite.Seed(), namesOf(steps))
 	l.begin(*suite.Baseline)
 	for _, s := range steps {
-		l.logf("step %s", s.name)
+		l.Logf("step %s", s.name)
 		s.take(l)
 		l.judge()
 		if l.cluster.monitor.excusedElections == 0 { // The doctor warns of those for 15 minutes.
-			l.cluster.admin(doctor)
+			l.cluster.Admin(operator.Doctor)
 		}
 	}
 	l.stopLoad()
 	all := l.ledger.snapshot()
-	l.await(func() error { return l.cluster.audit(all) })
-	l.logf("seed %d passed, with %d records and %d schemas", suite.Seed(), len(all.writes), len(all.schemas))
+	l.Await(func() error { return l.cluster.audit(all) })
+	l.Logf("seed %d passed, with %d records and %d schemas", suite.Seed(), len(all.writes), len(all.schemas))
 }
 
 func newLife(t *testing.T) *life {
 	random := rand.New(rand.NewPCG(uint64(suite.Seed()), 0))
-	return &life{operator: newOperator(suite.New(t)), random: random, ledger: newLedger()}
+	return &life{Operator: newOperator(suite.New(t)), random: random, ledger: newLedger()}
 }
 
 // judge applies every oracle to the site that serves the applications. Its waits cannot hide a loss, which lasts.
@@ -137,19 +138,19 @@ func (l *life) judge() {
 	ended := time.Now()
 	progress := l.load.progress()
 	suite.Must(l.T, s.checkStrangers())
-	l.await(func() error {
-		suite.Must(l.T, l.load.failures.take(), l.load.violations.take())
+	l.Await(func() error {
+		suite.Must(l.T, l.load.failures.Take(), l.load.violations.Take())
 		return progress()
 	})
 	s.monitor.awaitQuiet(ended)
 	want := l.ledger.snapshot()
-	l.await(func() error { return s.audit(want) })
-	l.await(func() error { return l.ledger.snapshot().writes.asOf(ended).checkConsumed() })
+	l.Await(func() error { return s.audit(want) })
+	l.Await(func() error { return l.ledger.snapshot().writes.asOf(ended).checkConsumed() })
 	suite.Must(l.T, s.monitor.checkNoneFired())
-	suite.Must(l.T, l.load.failures.take(), l.load.violations.take())
+	suite.Must(l.T, l.load.failures.Take(), l.load.violations.Take())
 }
 
 func (l *life) stopLoad() {
 	l.load.stop()
-	suite.Must(l.T, l.load.failures.take(), l.load.violations.take())
+	suite.Must(l.T, l.load.failures.Take(), l.load.violations.Take())
 }

@@ -13,6 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/kalda/kalda/test/operator"
 )
 
 // The applications' topics, group and users.
@@ -48,10 +50,10 @@ type load struct {
 	site         *site
 	ledger       *ledger
 	applications []*application
-	schemaID     atomic.Int64 // the newest
-	knownSchemas map[int]bool // the consumer's cache
-	violations   complaints   // wrong answers, which no outage excuses
-	failures     complaints
+	schemaID     atomic.Int64        // the newest
+	knownSchemas map[int]bool        // the consumer's cache
+	violations   operator.Complaints // wrong answers, which no outage excuses
+	failures     operator.Complaints
 
 	finish, interrupt context.CancelFunc
 	running           sync.WaitGroup
@@ -71,7 +73,7 @@ func startLoad(s *site, ledger *ledger) *load {
 	for _, a := range l.applications {
 		l.running.Go(func() {
 			for loops.Err() == nil {
-				l.failures.add(a.name, a.run(loops, operations))
+				l.failures.Add(a.name, a.run(loops, operations))
 				sleep(loops, time.Second)
 			}
 		})
@@ -103,7 +105,7 @@ func (a *application) run(loop, operations context.Context) error {
 
 func (l *load) updateBootstrapServers() {
 	for _, a := range l.applications {
-		l.failures.add(a.name, a.client.Load().UpdateSeedBrokers(l.site.bootstrapServers()...))
+		l.failures.Add(a.name, a.client.Load().UpdateSeedBrokers(l.site.bootstrapServers()...))
 	}
 }
 
@@ -220,7 +222,7 @@ func (l *load) register(ctx context.Context, _ *kgo.Client) error {
 	}
 	l.ledger.update(func(h history) {
 		if _, taken := h.schemas[id]; taken {
-			l.violations.add("schemas", fmt.Errorf("id %d was given out twice", id))
+			l.violations.Add("schemas", fmt.Errorf("id %d was given out twice", id))
 		}
 		h.schemas[id] = schema
 	})
@@ -269,7 +271,7 @@ func (l *load) receive(ctx context.Context, r *kgo.Record) error {
 	l.ledger.edit(string(r.Key), func(w *write) { w.consumed = true })
 	l.ledger.update(func(h history) {
 		if at := positionOf(r); at.offset < h.commits[at.partition] {
-			l.violations.add("group", fmt.Errorf("%v arrived again after its commit", at))
+			l.violations.Add("group", fmt.Errorf("%v arrived again after its commit", at))
 		}
 	})
 	return nil

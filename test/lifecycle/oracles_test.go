@@ -29,7 +29,7 @@ func TestOracles(t *testing.T) {
 	defer client.Close()
 	admin := kadm.NewClient(client)
 
-	s.admin(allowConsumer.naming(alice, visitor).naming("orders-us", orders))
+	s.Admin(allowConsumer.Naming(alice, visitor).Naming("orders-us", orders))
 	s.strangers = append(s.strangers, l.oldNode) // Its authority is still trusted.
 	for _, port := range allPorts {
 		l.expect("got in at kafka2:"+port, s.checkStrangers)
@@ -42,7 +42,7 @@ func TestOracles(t *testing.T) {
 	var failures error
 	for _, a := range l.load.applications {
 		l.expect(" "+a.name+": ", func() error {
-			failures = errors.Join(failures, l.load.failures.take())
+			failures = errors.Join(failures, l.load.failures.Take())
 			return failures
 		})
 	}
@@ -51,14 +51,14 @@ func TestOracles(t *testing.T) {
 	suite.Must(t, err)
 
 	audit := func() error { return s.audit(l.ledger.snapshot()) }
-	l.await(audit)
+	l.Await(audit)
 	suite.Must(t, admin.CommitAllOffsets(l.Ctx, group, kadm.OffsetsList{{Topic: payments, LeaderEpoch: -1}}.Offsets()))
 	l.expect("is back at 0", audit)
 	l.load = startLoad(s, l.ledger)
-	l.expect("arrived again", l.load.violations.take)
+	l.expect("arrived again", l.load.violations.Take)
 	l.load.stop()
 
-	s.admin(setRetention)
+	s.Admin(setRetention)
 	l.expect("is lost from payments-0@0", audit)
 	l.expect("does not list", func() error { return checkListed(l.ledger.snapshot().writes, "") })
 
@@ -76,11 +76,11 @@ func TestOracles(t *testing.T) {
 
 func (l *life) expect(objection string, oracle func() error) {
 	l.T.Helper()
-	l.await(func() error {
+	l.Await(func() error {
 		if got := fmt.Sprint(oracle()); !strings.Contains(got, objection) {
 			return fmt.Errorf("want the objection %q, got: %s", objection, got)
 		}
 		return nil
 	})
-	l.logf("ok, an oracle objects: %s", objection)
+	l.Logf("ok, an oracle objects: %s", objection)
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/kalda/kalda/test/hosts"
 	"github.com/kalda/kalda/test/launch"
+	"github.com/kalda/kalda/test/operator"
 	"github.com/kalda/kalda/test/suite"
 )
 
@@ -31,8 +32,7 @@ func addressOf(machine string) string {
 
 // site is one cluster that kalda init has made.
 type site struct {
-	*operator
-	name      string // of its folder
+	*operator.Site
 	prefix    string // of its machines' names
 	nodes     atomic.Pointer[[]*node]
 	monitor   *monitor
@@ -46,17 +46,6 @@ func (s *site) voters() []*node {
 }
 
 func (s *site) setMembers(nodes []*node) { s.nodes.Store(&nodes) }
-
-func (s *site) path(elements ...string) string {
-	return filepath.Join(s.Work, s.name, filepath.Join(elements...))
-}
-
-// admin runs a command with the site's administrator as the profile.
-func (s *site) admin(c command) string { return s.run(s.withProfile(c)) }
-
-func (s *site) withProfile(c command) command {
-	return c.set("KALDA_PROFILE", s.path("admin.properties"))
-}
 
 // node is a machine and its server. Its folder holds the copy of init's folder, bin/kalda and the disk.
 type node struct {
@@ -102,16 +91,18 @@ func (n *node) install(binary string) {
 func (n *node) format() {
 	s := n.site
 	suite.Must(s.T, os.RemoveAll(filepath.Join(n.Dir, "config")))
-	suite.Must(s.T, s.Run(n.Dir, nil, "cp", "-a", s.path(n.Name), "config"))
-	suite.Must(s.T, s.Run(n.Dir, nil, slices.Concat(n.Wrapper, s.shell(n.Name, formatNode))...))
+	suite.Must(s.T, s.Run(n.Dir, nil, "cp", "-a", s.Path(n.Name), "config"))
+	suite.Must(s.T, s.Run(n.Dir, nil, slices.Concat(n.Wrapper, s.Shell(n.Name, operator.FormatNode))...))
 }
 
 // receive copies a part of the node's folder to its machine again.
 func (n *node) receive(name string) {
-	suite.Must(n.site.T, n.site.Run(n.Dir, nil, "cp", "-r", n.site.path(n.Name, name), "config"))
+	suite.Must(n.site.T, n.site.Run(n.Dir, nil, "cp", "-r", n.site.Path(n.Name, name), "config"))
 }
 
-func (n *node) launch() { suite.Must(n.site.T, n.Spawn(nil, n.site.shell(n.Name, startNode)...)) }
+func (n *node) launch() {
+	suite.Must(n.site.T, n.Spawn(nil, n.site.Shell(n.Name, operator.StartNode)...))
+}
 
 // start starts the server, and waits until it is ready. Strangers try it meanwhile.
 func (n *node) start() {
@@ -128,18 +119,19 @@ func (n *node) start() {
 func (n *node) awaitReady() {
 	s := n.site
 	suite.Must(s.T, n.AwaitPort(n.address(consolePort)))
-	s.run(awaitReadiness.set("ID", n.id).naming("//kafka", "//"+s.prefix).naming("cluster/", s.name+"/"))
+	ready := operator.AwaitReadiness.Set("ID", n.id)
+	s.Do(ready.Naming("//kafka", "//"+s.prefix).Naming("cluster/", s.Name+"/"))
 }
 
 // stop is a planned stop.
 func (n *node) stop() {
-	n.site.admin(canStop.set("ID", n.id))
+	n.site.Admin(operator.CanStop.Set("ID", n.id))
 	suite.Must(n.site.T, n.Stop(syscall.SIGTERM), n.ExitError())
 }
 
 // cutPower discards whatever the machines have not synced. They boot again, but their servers do not start.
 func (s *site) cutPower() {
-	s.logf("the power of %s fails", s.name)
+	s.Logf("the power of %s fails", s.Name)
 	suite.Must(s.T, launch.Each(s.members(), (*node).Kill))
 	for _, n := range s.members() {
 		suite.Must(s.T, hosts.ControlDisk(n.Process, hosts.ShutDown))
@@ -165,7 +157,7 @@ func (s *site) dismantle() {
 
 // certificate loads the "server" or the "peer" certificate from init's folder.
 func (n *node) certificate(kind string) tls.Certificate {
-	file := n.site.path(n.Name, "tls", fmt.Sprintf("%s-%d.pem", kind, n.id))
+	file := n.site.Path(n.Name, "tls", fmt.Sprintf("%s-%d.pem", kind, n.id))
 	pair, err := tls.LoadX509KeyPair(file, file)
 	suite.Must(n.site.T, err)
 	return pair

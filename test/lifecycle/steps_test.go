@@ -12,6 +12,7 @@ import (
 
 	"github.com/kalda/kalda/test/hosts"
 	"github.com/kalda/kalda/test/launch"
+	"github.com/kalda/kalda/test/operator"
 	"github.com/kalda/kalda/test/suite"
 )
 
@@ -29,19 +30,19 @@ func (l *life) addBroker() {
 	s := l.cluster
 	n := s.newMachine(4, l.random.IntN(2) == 0)
 	if n.voter {
-		s.run(addNode.with("--voter"))
+		s.Do(addNode.With("--voter"))
 	} else {
-		s.run(addNode)
+		s.Do(addNode)
 	}
 	n.format()
 	n.start()
 	s.setMembers(append(slices.Clip(s.members()), n))
-	s.monitor.reload()
-	s.admin(balance)
+	s.monitor.Reload()
+	s.Admin(balance)
 	if len(n.replicas()) == 0 {
 		l.T.Fatalf("%s has got no replica of %s", n.Name, payments)
 	}
-	l.await(s.checkVoters)
+	l.Await(s.checkVoters)
 }
 
 // drainBroker removes any node that leaves three voters.
@@ -52,18 +53,18 @@ func (l *life) drainBroker() {
 	if n.voter {
 		n = nodes[l.random.IntN(len(nodes))]
 	}
-	s.admin(planDrain.set("BROKER", n.id))
-	s.admin(drain.set("BROKER", n.id))
+	s.Admin(operator.PlanDrain.Set("BROKER", n.id))
+	s.Admin(operator.Drain.Set("BROKER", n.id))
 	n.stop()
 	s.setMembers(slices.DeleteFunc(slices.Clone(nodes), func(other *node) bool { return other == n }))
-	s.admin(unregister.set("BROKER", n.id))
-	s.run(removeNode.naming("kafka4", n.Name))
+	s.Admin(operator.Unregister.Set("BROKER", n.id))
+	s.Do(operator.RemoveNode.Naming("kafka4", n.Name))
 	for _, other := range s.members() {
 		other.receive("server.properties")
 	}
-	s.monitor.reload()
-	l.await(s.checkVoters)
-	l.await(s.checkBrokers)
+	s.monitor.Reload()
+	l.Await(s.checkVoters)
+	l.Await(s.checkBrokers)
 	l.load.updateBootstrapServers()
 	sleep(l.Ctx, metadataAge) // as the manual asks, before the next node stops
 }
@@ -86,7 +87,7 @@ var voterRow = regexp.MustCompile(`(?m)^(\d+)\s+(\S+)\s.*\s(?:Leader|Follower)\s
 // checkVoters passes if the quorum consists of the voters' present disks.
 func (s *site) checkVoters() error {
 	var got, want []string
-	for _, row := range voterRow.FindAllStringSubmatch(s.admin(listVoters), -1) {
+	for _, row := range voterRow.FindAllStringSubmatch(s.Admin(operator.ListVoters), -1) {
 		got = append(got, row[1]+" "+row[2])
 	}
 	for _, n := range s.voters() {
@@ -101,8 +102,8 @@ func (s *site) checkVoters() error {
 
 // changeRetention goes from 90 to 30 days. The records of 60 days must go, and those of 20 days stay in the ledger.
 func (l *life) changeRetention() {
-	l.cluster.admin(setRetention)
-	l.await(func() error {
+	l.cluster.Admin(setRetention)
+	l.Await(func() error {
 		stored, err := l.cluster.readRecords()
 		for _, key := range l.expiring {
 			if len(stored[key]) > 0 {
@@ -127,16 +128,16 @@ func (l *life) retireAuthority() {
 }
 
 // changeCertificates ends with the restart of one node. Open connections would hide a certificate that is refused.
-func (l *life) changeCertificates(c command) {
+func (l *life) changeCertificates(c operator.Command) {
 	s := l.cluster
-	s.run(c)
+	s.Do(c)
 	nodes := s.members()
 	for _, i := range l.random.Perm(len(nodes)) {
 		nodes[i].receive("tls")
 	}
-	s.monitor.reload()
+	s.monitor.Reload()
 	for _, n := range nodes {
-		l.await(n.checkPresented)
+		l.Await(n.checkPresented)
 	}
 	n := nodes[l.random.IntN(len(nodes))]
 	n.stop()
@@ -149,19 +150,19 @@ func (l *life) replaceDisk() {
 	n := voters[l.random.IntN(len(voters))]
 	n.stop()
 	suite.Must(l.T, hosts.Unmount(n.Process), hosts.CreateDisk(n.Process, diskBytes))
-	s.run(replaceNode.naming("kafka3", n.Name))
+	s.Do(replaceNode.Naming("kafka3", n.Name))
 	n.format()
 	n.start()
-	l.await(s.checkVoters)
+	l.Await(s.checkVoters)
 }
 
 // cutPower is not planned: until the cluster has recovered, clients may fail and alerts may fire.
 func (l *life) cutPower() {
 	l.cluster.cutPower()
 	l.cluster.recover()
-	l.await(l.load.progress())
-	if err := l.load.failures.take(); err != nil {
-		l.logf("excused by the outage: %v", err)
+	l.Await(l.load.progress())
+	if err := l.load.failures.Take(); err != nil {
+		l.Logf("excused by the outage: %v", err)
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/test/launch"
+	"github.com/kalda/kalda/test/operator"
 )
 
 // stranger is somebody who must learn nothing about the orders. It may have a login, or a certificate.
@@ -123,7 +124,7 @@ func (who stranger) getsAnswer(ctx context.Context, address, port string) bool {
 		options = append(options, kgo.DialTLSConfig(who.tlsConfig()))
 	}
 	if who.user != "" {
-		options = append(options, login(who.user, who.password))
+		options = append(options, operator.Login(who.user, who.password))
 	}
 	client, err := kgo.NewClient(options...)
 	if err != nil {
