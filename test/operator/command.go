@@ -29,13 +29,14 @@ var (
 var allCommands []Command
 
 // Command refers to a line of a how-to page. Like a reader, a test may set shell variables, put its own names
-// in place of the example's, and add options that the page offers. It cannot change anything else.
+// in place of the example's, and add ids, or options that the page offers. It cannot change anything else.
 type Command struct {
 	page, section, pattern string
 
 	variables []string
 	names     [][2]string // the example's, and ours
 	options   []string
+	ids       []int
 }
 
 // Printed returns the one line of a section's shell blocks that matches a pattern.
@@ -66,8 +67,14 @@ func (c Command) With(options ...string) Command {
 	return c
 }
 
+// And adds the ids of further nodes, for a command that takes several.
+func (c Command) And(ids ...int) Command {
+	c.ids = slices.Concat(c.ids, ids)
+	return c
+}
+
 var (
-	plainName   = regexp.MustCompile(`^[\w/][\w/,.:-]*$`)
+	plainName   = regexp.MustCompile(`^[\w/][\w/,.:@-]*$`)
 	plainOption = regexp.MustCompile(`^(--[a-z-]+)( [\w'.*=]+)?$`)
 )
 
@@ -91,6 +98,9 @@ func (c Command) Text() (string, error) {
 			return "", fmt.Errorf("%s.md: cannot put the name %q for %q in: %s", c.page, ours, example, text)
 		}
 		text = strings.ReplaceAll(text, example, ours)
+	}
+	for _, id := range c.ids {
+		text += fmt.Sprint(" ", id)
 	}
 	for _, option := range c.options {
 		parts := plainOption.FindStringSubmatch(option)

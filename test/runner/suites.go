@@ -133,6 +133,7 @@ var suites = []spec{
 
 	tests("lifecycle", "test/lifecycle", "Life", lifecycle+" git", "the cluster of kalda init lives through the manual's procedures in a seed's order, under load"),
 	tests("lifecycle-oracles", "test/lifecycle", "Oracles", lifecycle, "that suite notices a loss, a failed client, an alert and a stranger"),
+	tests("thirty-nodes", "test/large", "ThirtyNodes", "root unshare ip curl prometheus", "thirty nodes with 10,000 partitions and 1,000 groups restart, lose a rack and drain three; -short: six nodes").alone(),
 
 	tests("behaviour", "test/released/behaviour", "Replay", scripts, "scripts and programs get the results that each release gave them"),
 	tests("rollback-folders", "test/storage", "Rollback_.*", "git", "Kafka's and ZooKeeper's directories pass to the previous release and back"),
