@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dlclark/regexp2"
+
 	"github.com/kalda/kalda/internal/testing/clustertest"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/console"
@@ -21,6 +23,16 @@ func startSignalHandling(t *testing.T) {
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGPIPE)
 	t.Cleanup(func() { signal.Stop(signals) })
+}
+
+// startPatternClock starts the goroutine that times all matches of patterns. It must not start on the virtual
+// clock either: it would wait there for a deadline that an earlier test has set in real time.
+func startPatternClock(t *testing.T) {
+	pattern := regexp2.MustCompile(".", regexp2.None)
+	pattern.MatchTimeout = 24 * time.Hour // The goroutine runs until the latest deadline.
+	if _, err := pattern.MatchString("a"); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // The leader is silent for the whole of --timeout-ms, and answers again during CheckLeaders.
@@ -93,6 +105,7 @@ func TestConsume_ExitsWithZeroOnlyAfterReadingFromANewLeader(t *testing.T) {
 
 func TestConsoleConsumer_TimeoutOnManyDistantTopicsIsANormalEnd(t *testing.T) {
 	startSignalHandling(t)
+	startPatternClock(t)
 	clustertest.Run(t, clustertest.Config{Combined: 1}, func(t *testing.T, c *clustertest.Cluster) {
 		for i := range 20 {
 			c.CreateTopicOn(fmt.Sprint("t", i), []int32{1})
