@@ -176,7 +176,12 @@ func TestSession_MatchesApacheTranscript(t *testing.T) {
 func runCommand(t *testing.T, args ...string) (code int, out, errs string) {
 	t.Helper()
 	var o, e strings.Builder
-	code = Main(Streams{In: strings.NewReader(""), Out: &o, Err: &e, Version: "3.9.5-test"}, args)
+	var mu sync.Mutex // The shell leaves its session open, and that may still print an event.
+	streams := Streams{Out: lockedWriter{&mu, &o}, Err: lockedWriter{&mu, &e}, Version: "3.9.5-test"}
+	streams.In = strings.NewReader("")
+	code = Main(streams, args)
+	mu.Lock()
+	defer mu.Unlock()
 	return code, o.String(), e.String()
 }
 
