@@ -20,6 +20,7 @@ func TestWatchTree_Bounds(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
+			f.ctx = t.Context() // Under the race detector, a busy machine needs minutes for so many znodes.
 			c := f.connectWith(recipes.Config{Servers: []string{embed.ZooKeeper(t).Addr() + "/t"}, SessionTimeout: time.Hour})
 			create := recipes.CreateOp("/n", make([]byte, full.bytes), recipes.Sequential)
 			for ops := range slices.Chunk(slices.Repeat([]recipes.Op{create}, full.children), full.perMulti) {
