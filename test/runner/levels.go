@@ -24,7 +24,7 @@ const ciMembers = `
 	zkmode-28 zkmode-dist lifecycle chaos-kraft chaos-zkmode chaos-blackouts mixed-44 mirror-44 failover
 	kubernetes rollback-cluster rollback-ensemble migrate-kalda clock-jumps mixed-secure zk-mixed
 	linearizability-ensemble linearizability-standalone drills behaviour manual previous-manual backup
-	backup-file balancing tiered-file start-scripts exactly-once recipes raftkv
+	backup-file balancing growth tiered-file start-scripts exactly-once recipes raftkv
 	java-clients confluent kafka-python kafkajs kcat sarama franz-go
 	zk-java curator zk-c kazoo zk-node go-zookeeper
 	cover explore-kafka explore-zookeeper

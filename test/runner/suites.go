@@ -185,6 +185,7 @@ var suites = []spec{
 
 	tests("console", "test/console", ".*", "chromium chromedriver prometheus promtool", "the web console in a browser, the alert rules and the dashboard"),
 	tests("drills", "test/drills", "Drills", "root unshare ip mount mkfs.ext4 prlimit ps strace", "the doctor, the console and the metric name each single fault, and its runbook clears it"),
+	tests("growth", "test/growth", "Growth", "", "at ten times the size, one operation costs at most twice as much, and work on everything twelve times"),
 	tests("memory-limit", "test/memory", "MemoryLimit", "", "a node stays within its memory limit under overload").alone(),
 	tests("memory-cgroup", "test/memory", "Container_.*", "root", "Kafka and ZooKeeper survive their heaviest work in a control group of 128 MiB").
 		ifShort("Container_Workload"),

@@ -1,0 +1,81 @@
+//go:build processes
+
+package growth
+
+// exception is the reason why rows miss their aim. Its bound admits their present order of growth.
+type exception struct {
+	name    string
+	bound   float64
+	measure *measure // nil if it covers all measures of a row
+	reason  string
+}
+
+// The bounds leave room for the noise of CPU times, and stay far below the next order of growth.
+const (
+	linear    = 2 * factor
+	quadratic = 2 * factor * factor
+)
+
+// One operation, or an idle server, works on everything.
+var (
+	checkpointFiles = &exception{
+		name: "checkpoint-files", bound: linear,
+		reason: "a change of one log visits all logs of its directory, and may rewrite a file that lists them (seglog.Dir.writeCheckpoints)",
+	}
+	segmentTails = &exception{
+		name: "segment-tails", bound: linear,
+		reason: "a start reads the end of each segment (survey.reader.measureSegment)",
+	}
+	epochProbes = &exception{
+		name: "epoch-probes", bound: linear,
+		reason: "opening a log reads the batches at each change of its leader epoch (seglog.Log.verifyEpochs)",
+	}
+	coveredMetadata = &exception{
+		name: "covered-metadata", bound: linear,
+		reason: "a start reads the metadata log although a snapshot covers it (storage.localMetadata.replay, quorum.diskStore.scanLog)",
+	}
+	scrapedMetadata = &exception{
+		name: "scraped-metadata", bound: linear,
+		reason: "a scrape walks the node's metadata of all topics (node.Node.describeCluster)",
+	}
+	periodicChecks = &exception{
+		name: "periodic-checks", bound: linear,
+		reason: "periodic tasks visit every partition (logdirs.Set.saveHighWatermarksOf, repair.repairer.repairLoop)",
+	}
+	fetcherForEachLeader = &exception{
+		name: "fetchers", bound: linear,
+		reason: "a follower has one fetcher for each leader, as in Apache Kafka",
+	}
+	copiedAssignment = &exception{
+		name: "copied-assignment", bound: linear,
+		reason: "a heartbeat copies its member's partitions twice to compare them (group.Core.applyConsumerHeartbeat)",
+	}
+	indexesAfterAPrune = &exception{
+		name: "indexes-after-a-prune", bound: linear,
+		reason: "the first backup after a prune reads the index of every pack, to find the damaged ones",
+	}
+)
+
+// Work on everything costs more than twelve times as much.
+var (
+	cleanerRounds = &exception{
+		name: "cleaner-rounds", bound: quadratic,
+		reason: "each round of the cleaner plans all logs to choose one (logdirs.cleaner.claimDirtiest), and rewrites the directory's checkpoint",
+	}
+	manifestHistory = &exception{
+		name: "manifest-history", bound: quadratic,
+		reason: "each manifest names all earlier backups (backupfile.Manifest.Increments)",
+	}
+	metadataForEachGroup = &exception{
+		name: "metadata-for-each-group", bound: quadratic,
+		reason: "the tool asks for each group's end offsets in turn, and loads the topic's metadata again whenever that is 100 ms old (groups.groupsRun.endOffsets)",
+	}
+	watcherLists = &exception{
+		name: "watcher-lists", bound: 4 * factor,
+		reason: "removing a watch moves the later watchers of its path, which is quadratic but a small part of the cost (ztree.Watches.DropSome)",
+	}
+	longSlices = &exception{
+		name: "long-slices", bound: 3 * factor, measure: allocated,
+		reason: "the work is linear, but append enlarges a long slice in smaller steps than a short one, and so allocates more for each element",
+	}
+)
