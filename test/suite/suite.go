@@ -30,7 +30,7 @@ var (
 	Keep       = flag.Bool("keep", false, "keep logs and data, as after a failure")
 	SeedFlag   = flag.Int64("seed", 0, "chooses the faults or requests (default: the suite's own, mostly random)")
 	RoundsFlag = flag.Int("rounds", 0, "rounds of faults, or seeds of a simulation (default: the suite's own)")
-	Only       = flag.String("only", "", "behaviour, canaries, drills, kubernetes, lifecycle, memory-limit, manual: the scripts, bugs, scenarios, steps or pages to run, separated by commas; bench/ensemble.sh: one kind")
+	Only       = flag.String("only", "", "behaviour, canaries, drills, growth, kubernetes, lifecycle, memory-limit, manual: the scripts, bugs, scenarios, dimensions, steps or pages to run, separated by commas; bench/ensemble.sh: one kind")
 	Bootstrap  = flag.String("bootstrap", "", "client suites: test the server at `host:port` instead of starting one")
 	Faults     = flag.String("faults", "", "chaos: the faults to inject, separated by commas (default: all)")
 	Requests   = flag.Int("requests", 0, "differential: how many requests to compare (default: 103000, short: 3000)")
