@@ -155,11 +155,12 @@ func (c *Creator) createRequestByName(name string) kmsg.CreateTopicsRequestTopic
 	for _, internal := range c.internalTopics() {
 		if internal.name == name {
 			lone := c.isLoneNode()
-			if lone {
-				c.createdAlone.Store(name, true)
-			}
 			topic := internal.createRequest(lone)
 			c.requested.Store(name, topic.ReplicationFactor)
+			if lone {
+				c.createdAlone.Store(name, true)
+				assignAllTo(&topic, c.cfg.NodeID)
+			}
 			return topic
 		}
 	}
@@ -195,7 +196,7 @@ func (c *Creator) logRefusals(resp kmsg.Response) {
 		case t.ErrorMessage == nil:
 		case code == kerr.PolicyViolation:
 			c.log.Warn("a rule forbids the automatic creation of a topic", "topic", t.Topic, "error", *t.ErrorMessage)
-		case code == kerr.InvalidReplicationFactor:
+		case code == kerr.InvalidReplicationFactor, code == kerr.InvalidReplicaAssignment:
 			c.log.Warn("cannot create a topic automatically; start more brokers or lower its replication factor",
 				"topic", t.Topic, "error", *t.ErrorMessage)
 		}

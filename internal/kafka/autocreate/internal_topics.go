@@ -82,6 +82,20 @@ func (t internalTopic) createRequest(lone bool) kmsg.CreateTopicsRequestTopic {
 	return out
 }
 
+// assignAllTo makes one broker the only replica of a new topic. The controller could otherwise choose a broker
+// that has registered in the meantime, and no broker adds replicas to a topic that it does not hold.
+func assignAllTo(topic *kmsg.CreateTopicsRequestTopic, broker meta.NodeID) {
+	if topic.NumPartitions <= 0 { // The controller decides what that means.
+		return
+	}
+	for partition := range topic.NumPartitions {
+		topic.ReplicaAssignment = append(topic.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{
+			Partition: partition, Replicas: []int32{int32(broker)},
+		})
+	}
+	topic.NumPartitions, topic.ReplicationFactor = -1, -1
+}
+
 // isLoneNode reports whether this node runs in KRaft mode, and neither the metadata nor the configuration
 // shows a second broker or a second controller. Fenced brokers are counted too. The configuration is checked
 // because the first node of a larger cluster may be running before the others have registered.

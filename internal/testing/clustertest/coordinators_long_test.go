@@ -8,7 +8,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -60,6 +62,25 @@ func TestInternalTopicsGrowWhenBrokersJoin(t *testing.T) {
 		awaitInternalTopics(c, "2", 2, 3, 4)
 		c.Node(2).Wipe()
 		wantCommitted(t, c, 7)
+	})
+}
+
+// The second broker registers while the first one's request is on its way to the controller.
+func TestInternalTopicsGrowIfABrokerJoinsDuringTheirCreation(t *testing.T) {
+	t.Parallel()
+	config := Config{Controllers: 1, Brokers: 1, Properties: []string{"offsets.topic.num.partitions=2"}}
+	Run(t, config, func(t *testing.T, c *Cluster) {
+		first := c.Node(2)
+		c.Net.Delay(first.Host, c.Node(1).Host, time.Second)
+		var request sync.WaitGroup
+		request.Go(func() { _ = findCoordinators(t.Context(), first) }) // It only has to begin the creation.
+		time.Sleep(100 * time.Millisecond)
+		c.Add(3, Broker).Start()
+		request.Wait()
+		c.Net.Heal()
+		for partition := range int32(2) {
+			c.AwaitISR(offsetsTopic, partition, 2, 3)
+		}
 	})
 }
 
