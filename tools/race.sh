@@ -27,15 +27,16 @@ clusters() {
 packages() {
   # These repeat one sequential case for every byte or file operation.
   local slow='TestAnyOperationFailsOnce|TestCrashAfterEveryOperation|TestUnsyncedDamageEndsTheLog|TestFlippedBitCostsOneBatch|TestOneByteFlipped'
-  local tested package on_virtual_clock=() rest=() status=0
-  tested=$(go list -tags long -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./raft ./embed ./recipes ./internal/...)
-  for package in $tested; do
+  local format='{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}} {{.TestImports}} {{.XTestImports}}{{end}}'
+  local tested package imports on_virtual_clock=() rest=() status=0
+  tested=$(go list -tags long -f "$format" ./raft ./embed ./recipes ./internal/...)
+  while read -r package imports; do
     case $package in
     */internal/core/* | */internal/format/* | */internal/testing/*) ;;
-    */zkmode/* | */recipes | */transfer/* | */internal/registry | */tool/mirror) on_virtual_clock+=("$package") ;;
-    *) rest+=("$package") ;;
+    */zkmode/* | */transfer/* | */tool/mirror) on_virtual_clock+=("$package") ;;
+    *) if [[ $imports == *testing/clustertest* ]]; then on_virtual_clock+=("$package"); else rest+=("$package"); fi ;;
     esac
-  done
+  done <<<"$tested"
   race -tags long -cpu 1 "${on_virtual_clock[@]}" || status=$?
   race -tags long -skip "^($slow)\$" "${rest[@]}" || status=$?
   return $status
