@@ -47,7 +47,8 @@ type MissingOffsets map[logdir.TopicPartition][]Gap
 
 // checkOldestSegments looks for missing oldest segments. The proof is a file that retention would have
 // removed or corrected: an index, or the epoch file. The checkpoint of start offsets proves nothing, because
-// it holds the leader's start, which a follower's own retention often passes.
+// it holds the leader's start, which a follower's own retention often passes. A kill in a log's first seconds
+// leaves no epoch file, so a removal of segments with their indexes then goes unnoticed, as in Apache Kafka.
 func (pl *planner) checkOldestSegments(r *replica, f folder, source *Dir) {
 	if len(f.Segments) == 0 || pl.MayBeTiered[r.Topic] { // The broker finds out what the remote tier has.
 		return

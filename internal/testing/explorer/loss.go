@@ -17,8 +17,9 @@ type lossModel struct {
 	destroyed []*clustertest.Node // lost data since the cluster last settled
 	// damaged brokers count for the whole run, because damage can stay unnoticed in a healthy cluster.
 	damaged []*clustertest.Node
-	// unnoticedUntil is when a scrub will have looked for the old segments that a running broker has lost.
-	unnoticedUntil time.Time
+	// repairedBy is when a broker has had the time to notice that it lacks old segments, and to copy them. Until
+	// then a follower tells the checks that its log starts later, which is no error that they could wait out.
+	repairedBy time.Time
 	// survivorsMayLag means that a replica may be out of sync although run.disturbed is not set.
 	survivorsMayLag bool
 }

@@ -33,9 +33,7 @@ func (r *run) removeOldest(s Step) {
 		r.cluster.Logf("%s: removed %v", n.Host, segments)
 		r.history.count(oldestRemoved)
 		r.noteSpoiled(n, topic)
-		if n.Running() {
-			r.loss.unnoticedUntil = time.Now().Add(scrubPeriod)
-		}
+		r.loss.repairedBy = time.Now().Add(scrubPeriod)
 		for _, name := range segments {
 			if err := spoilSegment(n.Disk, name, s); !errors.Is(err, os.ErrNotExist) { // Retention was quicker.
 				r.must(err)

@@ -60,7 +60,7 @@ func (r *run) awaitService() {
 	if len(r.loss.damaged) == 0 && r.history.everLost(r.topicNames()...) == noExcuse {
 		return
 	}
-	r.wait(time.Until(r.loss.unnoticedUntil))
+	r.wait(time.Until(r.loss.repairedBy))
 	if r.servesInTime() {
 		return
 	}
