@@ -196,6 +196,8 @@ func (c *Creator) logRefusals(resp kmsg.Response) {
 		case t.ErrorMessage == nil:
 		case code == kerr.PolicyViolation:
 			c.log.Warn("a rule forbids the automatic creation of a topic", "topic", t.Topic, "error", *t.ErrorMessage)
+		case code == kerr.InvalidConfig:
+			c.log.Warn("cannot create a topic automatically with the settings for it", "topic", t.Topic, "error", *t.ErrorMessage)
 		case code == kerr.InvalidReplicationFactor, code == kerr.InvalidReplicaAssignment:
 			c.log.Warn("cannot create a topic automatically; start more brokers or lower its replication factor",
 				"topic", t.Topic, "error", *t.ErrorMessage)

@@ -82,7 +82,7 @@ func (t internalTopic) createRequest(lone bool) kmsg.CreateTopicsRequestTopic {
 	return out
 }
 
-// assignAllTo makes one broker the only replica of a new topic. The controller could otherwise choose a broker
+// assignAllTo makes one broker the only replica of a new topic. The controller could otherwise choose one
 // that has registered in the meantime, and no broker adds replicas to a topic that it does not hold.
 func assignAllTo(topic *kmsg.CreateTopicsRequestTopic, broker meta.NodeID) {
 	if topic.NumPartitions <= 0 { // The controller decides what that means.
