@@ -129,6 +129,12 @@ func TestClusterFindings(t *testing.T) {
 		}},
 		{"error:min-isr-too-high", func() { c.Topics[0].MinISR = 4 }},
 		{"warning:internal-topic-unreplicated", func() { c.Topics[0].Name, p.Replicas = "__consumer_offsets", ids{1} }},
+		{"warning:internal-topic-unreplicated", func() {
+			c.Topics[0].Name, c.Topics[0].MinISR, p.Replicas = "_schemas", 1, ids{1}
+		}},
+		{"warning:internal-topic-unreplicated", func() {
+			c.Topics[0].Name, c.Topics[0].MinISR, p.Replicas = "__kalda_mirror", 1, ids{1}
+		}},
 		{"", func() {
 			c.Topics[0].Name, p.Replicas, c.Brokers, c.Quorum = "__consumer_offsets", ids{1}, c.Brokers[:1], nil
 		}},

@@ -22,6 +22,8 @@ func (e *evaluation) checkSettings() {
 		case internal && replicas == 1: // A node that runs alone creates them so.
 		case t.MinISR > replicas:
 			tooHigh.add("topic " + e.topicName(t.Name))
+		case meta.IsClusterTopic(t.Name) && replicas == 1 && len(e.Brokers) > 1:
+			unreplicated.add("topic " + t.Name)
 		}
 	}
 	if tooHigh.count > 0 {
@@ -32,7 +34,7 @@ func (e *evaluation) checkSettings() {
 	if unreplicated.count > 0 {
 		e.add(subject{where: unreplicated.String()}.finding(InternalTopicUnreplicated, Warning,
 			fmt.Sprintf("the internal %s has only one replica", &unreplicated),
-			"Raise its replication factor setting, such as offsets.topic.replication.factor, in every broker's file, and restart the brokers. "+
+			"Raise its replication factor setting, such as offsets.topic.replication.factor, in every broker's file, and restart the brokers. If the topic does not grow, add replicas with `kalda reassign-partitions`. "+
 				e.command("topics", "--describe")+" shows the replicas."))
 	}
 	e.checkDurability()

@@ -55,7 +55,8 @@ func (e *evaluation) checkKeptOffline(id meta.NodeID, r *Report) {
 }
 
 const coordinatorRemedy = "Start the partition's other replicas, or reassign away those that will not return. " +
-	"If none has the records, stop this broker, and restore the files that its log names or run `kalda doctor --accept-loss server.properties`."
+	"If none has the records, stop this broker, and restore the files that its log names or run `kalda doctor --accept-loss server.properties`. " +
+	"That is needed on each replica, and groups can lose offsets."
 
 func (e *evaluation) checkCoordinators(id meta.NodeID, r *Report) {
 	if len(r.NotCoordinated) == 0 {
@@ -109,7 +110,7 @@ func (e *evaluation) checkDamage(id meta.NodeID, r *Report) *Finding {
 		f = node.finding(RecordsDamaged, Error, fmt.Sprintf("%s has damaged records that no other replica has, in %s", node, &lost),
 			"Restore them from a backup, or move each group past them. "+
 				e.command("consumer-groups", "--describe --all-groups")+
-				" shows who is stuck. If segment files are gone, stop the broker and run `kalda doctor --accept-loss server.properties`.")
+				" shows who is stuck. If segment files are gone, readers pass over them within a minute. If the finding stays, stop the broker and run `kalda doctor --accept-loss server.properties`.")
 	}
 	for _, d := range r.Damage {
 		e.replicaFaults[replicaID{d.PartitionID, id}] = f

@@ -70,9 +70,9 @@ func (r *TopicRules) checkReassignment(part *Partition, count int) Failure {
 	return r.checkReplicas(count)
 }
 
-// isClusterTopic reports whether the nodes keep their own state in a topic. The names are exact, since a
+// IsClusterTopic reports whether the nodes keep their own state in a topic. The names are exact, since a
 // prefix would let anybody avoid the rules.
-func isClusterTopic(name string) bool {
+func IsClusterTopic(name string) bool {
 	return IsInternalTopic(name) || isMirrorLog(name) ||
 		name == remoteLogMetadataTopic || name == schemalog.Topic
 }
@@ -80,7 +80,7 @@ func isClusterTopic(name string) bool {
 // checkRulesForNewTopic checks a topic as it would be created, with all defaults resolved.
 func (p *Planner) checkRulesForNewTopic(name string, placement [][]NodeID, values map[string]string) Failure {
 	rules := &p.Rules.Topics
-	if isClusterTopic(name) {
+	if IsClusterTopic(name) {
 		return Failure{}
 	}
 	if rules.Names != nil && !rules.Names.MatchString(name) {

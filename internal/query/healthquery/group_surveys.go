@@ -20,7 +20,8 @@ type groupSurveys struct {
 	isWhole   bool                    // Some survey has reached the last group.
 }
 
-// hadFailedCall reports whether the last survey failed for another cause than its own bounds.
+// hadFailedCall reports whether the last survey failed for another cause than its own bounds. A survey keeps
+// one error, so the limit on reads can hide a failed call.
 func (s *groupSurveys) hadFailedCall() bool {
 	return s.failure != nil && !errors.Is(s.failure, errUnfinished) && !errors.Is(s.failure, errTooManyReads)
 }
