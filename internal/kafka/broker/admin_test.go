@@ -263,7 +263,11 @@ func TestMetadataCreatesTopics(t *testing.T) {
 		t.Errorf("%+v", first)
 	}
 	o := seen[1].(*kmsg.CreateTopicsRequest).Topics[0]
-	if o.NumPartitions != 50 || o.ReplicationFactor != 1 || len(o.Configs) != 3 ||
+	isElsewhere := func(a kmsg.CreateTopicsRequestTopicReplicaAssignment) bool {
+		return !slices.Equal(a.Replicas, []int32{1})
+	}
+	if len(o.ReplicaAssignment) != 50 || slices.ContainsFunc(o.ReplicaAssignment, isElsewhere) ||
+		o.NumPartitions != -1 || o.ReplicationFactor != -1 || len(o.Configs) != 3 ||
 		*o.Configs[0].Value != "compact" {
 		t.Errorf("%+v", o)
 	}
