@@ -150,7 +150,8 @@ func startBusyNode(t *testing.T) *rig {
 	quotas := &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{{
 		Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "client-id"}},
 		Ops: []kmsg.AlterClientQuotasRequestEntryOp{
-			{Key: "producer_byte_rate", Value: 1e9}, {Key: "consumer_byte_rate", Value: 1e9},
+			{Key: "producer_byte_rate", Value: 1e9},
+			{Key: "consumer_byte_rate", Value: 1e9},
 			{Key: "request_percentage", Value: 1e6},
 		},
 	}}}

@@ -121,7 +121,7 @@ func (g *classicGroup) rebalance() {
 		}
 		resp := c.exchange(joins[i]).(*kmsg.JoinGroupResponse)
 		if code := kerr.Code(resp.ErrorCode); code != kerr.MemberIDRequired {
-			c.s.must(fmt.Errorf("the first JoinGroup got %v; want MEMBER_ID_REQUIRED", code))
+			c.s.must(fmt.Errorf("the first JoinGroup got %w; want MEMBER_ID_REQUIRED", code))
 		}
 		joins[i].MemberID = resp.MemberID
 		if c == leader {

@@ -77,6 +77,6 @@ func processorNumber() int {
 	if !ok {
 		number = uint8(lastNumber.Add(1))
 	}
-	numbers.Put(number)
+	numbers.Put(number) //nolint:staticcheck // A byte needs no allocation.
 	return int(number)
 }
