@@ -25,9 +25,12 @@ type run struct {
 	timers       atomic.Int32                     // the calls of after whose functions have yet to return
 	movesPending atomic.Int32                     // see moving
 	retired      atomic.Pointer[clustertest.Node] // the node that never returns, or nil
-	movedLogs    sync.Map                         // the log directory that each servedReplica was last moved to
-	mirror       *mirrorRun                       // nil unless the schedule has two clusters
-	history      *history
+
+	leaderEpochs highestEpochs
+
+	movedLogs sync.Map   // the log directory that each servedReplica was last moved to
+	mirror    *mirrorRun // nil unless the schedule has two clusters
+	history   *history
 
 	t          *testing.T
 	machines   map[*clustertest.Node]*machine

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/testing/clustertest"
@@ -49,7 +50,11 @@ func (r *run) nodesOf(ids ...meta.NodeID) (nodes []*clustertest.Node) {
 func (r *run) partition(topic string) *meta.Partition {
 	newest := &meta.Partition{Leader: meta.NoNode, LeaderEpoch: -1}
 	for _, n := range r.cluster.Nodes {
-		p := imageOf(n).Topic(topic).Partition(0)
+		t := imageOf(n).Topic(topic)
+		p := t.Partition(0)
+		if p != nil {
+			r.leaderEpochs.note(t.ID, p.LeaderEpoch)
+		}
 		if p != nil && (p.LeaderEpoch > newest.LeaderEpoch ||
 			p.LeaderEpoch == newest.LeaderEpoch && p.PartitionEpoch > newest.PartitionEpoch) {
 			newest = p
@@ -68,14 +73,32 @@ func (r *run) topicID(topic string) (id meta.UUID, known bool) {
 	return id, false
 }
 
+// highestEpochs holds the highest leader epoch that was seen for each topic, also on nodes that are down.
+type highestEpochs struct {
+	mu      sync.Mutex
+	byTopic map[meta.UUID]int32
+}
+
+// note records an epoch, and returns the highest so far.
+func (h *highestEpochs) note(topic meta.UUID, epoch int32) int32 {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.byTopic == nil {
+		h.byTopic = map[meta.UUID]int32{}
+	}
+	h.byTopic[topic] = max(h.byTopic[topic], epoch)
+	return h.byTopic[topic]
+}
+
 // hasDeposedLeader reports whether a broker still takes itself for a partition's leader after it was
 // replaced. As in Apache Kafka, it can refuse a producer's request because of its outdated state.
 func (r *run) hasDeposedLeader() bool {
 	for _, topic := range r.topicNames() {
-		newest := r.partition(topic)
+		r.partition(topic) // This notes the epochs of the running nodes.
 		for _, n := range r.brokers() {
-			p := imageOf(n).Topic(topic).Partition(0)
-			if p != nil && p.Leader == meta.NodeID(n.ID) && p.LeaderEpoch < newest.LeaderEpoch {
+			t := imageOf(n).Topic(topic)
+			p := t.Partition(0)
+			if p != nil && p.Leader == meta.NodeID(n.ID) && p.LeaderEpoch < r.leaderEpochs.note(t.ID, p.LeaderEpoch) {
 				return true
 			}
 		}
