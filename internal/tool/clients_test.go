@@ -22,6 +22,12 @@ func (l *lockedBuffer) Write(p []byte) (int, error) {
 	return l.b.Write(p)
 }
 
+func (l *lockedBuffer) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.b.String()
+}
+
 // toolsOnNode starts a node, and returns a function that runs a tool against it. The exit code must be 1
 // if the tool reports a record that it could not send, and otherwise 0.
 func toolsOnNode(t *testing.T) func(line, stdin string) (out, errs string) {

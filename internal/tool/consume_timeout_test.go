@@ -43,7 +43,8 @@ func TestConsume_ExitsWithZeroOnlyAfterReadingFromASilentLeader(t *testing.T) {
 			clustertest.Run(t, clustertest.Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *clustertest.Cluster) {
 				c.CreateTopicOn("t", []int32{3})
 				c.Produce("t", 0, "a")
-				var out, errs bytes.Buffer
+				var out bytes.Buffer
+				var errs lockedBuffer // Several goroutines write to it.
 				env := &cli.Env{Out: &out, Err: &errs, Getenv: os.Getenv, Network: c.Net.Host("app")}
 				exit := make(chan int)
 				go func() {
@@ -58,7 +59,7 @@ func TestConsume_ExitsWithZeroOnlyAfterReadingFromASilentLeader(t *testing.T) {
 				code := <-exit
 				c.Net.Heal()
 				if complete := out.String() == "a\nb\n"; complete != (code == 0) || complete != (silence < time.Minute) {
-					t.Errorf("exit code %d, %q, %q", code, &out, &errs)
+					t.Errorf("exit code %d, %q, %q", code, &out, errs.String())
 				}
 			})
 		})
