@@ -1,7 +1,7 @@
 // Package access decides who is behind an HTTP request and what the console may show to them.
 //
-// A user logs in with HTTP Basic authentication or a client certificate. There are no sessions: every request
-// is checked anew, so a changed password or ACL takes effect at once.
+// A user logs in with HTTP Basic authentication, a client certificate or the console's login page. Every
+// request is checked anew, also within a session, so a changed password or ACL takes effect at once.
 package access
 
 import (
@@ -24,6 +24,8 @@ type User struct {
 	Name      string // empty without a login
 	Kafka     *authorizer.Session
 	ZooKeeper []jute.ID
+
+	HasSession bool // The user came by the login page, and so can log out.
 }
 
 // Unrestricted returns a user whom Kafka's ACLs do not limit.
@@ -82,6 +84,8 @@ func (r *Refusal) WriteHeader(w http.ResponseWriter) {
 	w.WriteHeader(r.Status)
 }
 
+const wrongPassword = "The user name or the password is wrong."
+
 // Identify returns the sender of a request.
 func (g *Gate) Identify(r *http.Request) (*User, *Refusal) {
 	client := clientAddr(r)
@@ -92,7 +96,7 @@ func (g *Gate) Identify(r *http.Request) (*User, *Refusal) {
 		if user := g.checkPassword(r.Context(), name, password, client); user != nil {
 			return user, nil
 		}
-		return nil, &Refusal{http.StatusUnauthorized, "The user name or the password is wrong."}
+		return nil, &Refusal{http.StatusUnauthorized, wrongPassword}
 	}
 	// Package certs fails a handshake in which the client's certificate is not trusted.
 	if g.Certificate != nil && r.TLS != nil && len(r.TLS.PeerCertificates) > 0 {

@@ -65,15 +65,20 @@ func (g *Guard) CheckOffered(r *http.Request) error {
 	return forbidden("Actions are off. Set kalda.console.actions to loopback or all to allow them.")
 }
 
-// Admit refuses a submitted form unless it comes from one of the console's own pages. A browser adds the
-// user's login to the forms of other sites too.
-//
-// Sec-Fetch-Site holds behind a proxy that changes Host, but browsers send it only over HTTPS and to
-// localhost. Elsewhere, Origin must match Host or be configured.
+// Admit refuses the submitted form of an action unless its client may act, and it passes CheckOrigin.
 func (g *Guard) Admit(r *http.Request) error {
 	if err := g.CheckOffered(r); err != nil {
 		return err
 	}
+	return g.CheckOrigin(r)
+}
+
+// CheckOrigin refuses a submitted form unless it comes from one of the console's own pages. A browser adds
+// the user's login to the forms of other sites too.
+//
+// Sec-Fetch-Site holds behind a proxy that changes Host, but browsers send it only over HTTPS and to
+// localhost. Elsewhere, Origin must match Host or be configured.
+func (g *Guard) CheckOrigin(r *http.Request) error {
 	site, origin := r.Header.Get("Sec-Fetch-Site"), parseOrigin(r.Header.Get("Origin"))
 	switch {
 	case site != "" && site != "same-origin":
