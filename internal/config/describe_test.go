@@ -121,6 +121,8 @@ var intendedDifferences = map[string]string{
 	"broker_1.txt kalda.console.schema.registry.ssl.truststore.password": "ours",
 	"broker_1.txt kalda.console.schema.registry.url":                     "ours",
 	"broker_1.txt kalda.console.schema.registry.username":                "ours",
+	"broker_1.txt kalda.console.sessions.enable":                         "ours",
+	"broker_1.txt kalda.console.sessions.lifetime.ms":                    "ours",
 	"broker_1.txt kalda.console.origins":                                 "ours",
 }
 

@@ -58,7 +58,7 @@ var kaldaKeys = []Key{
 	},
 	{
 		Name: "kalda.console.origins", Type: List, Default: "",
-		Doc: "Further addresses of the web console from which actions are accepted, such as http://kafka1:9404. " +
+		Doc: "Further addresses of the web console from which actions and logins are accepted, such as http://kafka1:9404. " +
 			"Those with HTTPS, an IP address or localhost usually need no entry. " +
 			"A proxy that changes the Host header and serves plain HTTP needs one.",
 	},
@@ -89,6 +89,15 @@ var kaldaKeys = []Key{
 	{
 		Name: "kalda.console.schema.registry.username", Type: Str, Default: Null,
 		Doc: "User name with which the web console logs in to kalda.console.schema.registry.url, by HTTP Basic authentication.",
+	},
+	{
+		Name: "kalda.console.sessions.enable", Type: Boolean, Default: "false",
+		Doc: "Whether the web console shows browsers a login page and a logout, instead of their own password dialog. " +
+			"A session is valid only on its node. Other clients, and requests with an Authorization header, are not affected.",
+	},
+	{
+		Name: "kalda.console.sessions.lifetime.ms", Type: Long, Default: "43200000", Valid: "1000..",
+		Doc: "How long a session of the web console lasts at most. It also ends after an hour without a request.",
 	},
 	{
 		Name: "kalda.durability", Type: Str, Default: "default", Valid: "one:default,sync",

@@ -99,7 +99,7 @@ func (n *Node) startConsole(zooKeeper func() zkquery.Source) error {
 		cfg.Pages = pages.New(pages.Config{
 			Node: fmt.Sprint("node ", n.cfg.NodeID), Health: n.observer.findings, Gate: gate, ZooKeeper: zooKeeper,
 			Contents: access.Audience(n.cfg.String(setting.KaldaConsoleContents)),
-			Kafka:    kafka,
+			Kafka:    kafka, Sessions: n.consoleSessions(gate),
 		})
 	}
 	if n.cfg.Bool(setting.KaldaHTTPPprofEnable) {

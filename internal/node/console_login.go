@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"net/netip"
+	"time"
 
 	"github.com/kalda/kalda/internal/access"
 	"github.com/kalda/kalda/internal/config"
@@ -53,6 +54,17 @@ func (n *Node) loadHTTPAccess() (httpAccess, error) {
 		}
 	}
 	return httpAccess{gate, https.TLS}, nil
+}
+
+// consoleSessions returns nil unless the console has a login page.
+func (n *Node) consoleSessions(gate *access.Gate) *access.Sessions {
+	if !n.cfg.Bool(setting.KaldaConsoleSessionsEnable) {
+		return nil
+	}
+	return access.NewSessions(access.SessionConfig{
+		Gate: gate, Lifetime: n.cfg.Duration(setting.KaldaConsoleSessionsLifetimeMs), Now: time.Now,
+		Cluster: n.id.cluster, Node: fmt.Sprint(n.cfg.NodeID, " ", n.cfg.HTTPListener),
+	})
 }
 
 func (n *Node) namedUser(name string, client netip.Addr) *access.User {

@@ -65,7 +65,8 @@ func TestLag(t *testing.T) {
 	expectLag("beyond", 0, "0")
 	expectLag(`q\\\"\\n\\xff`, 0, "0")
 	v.expect("/groups", `first Empty classic 0 1 5 1 h \d+ min inside .* q"\\n\\xff`)
-	v.expect("/topics/t/records", `3 txn .* 4 \S+ \S+ commit marker`)
+	v.expect("/topics/t/records?offset=0", `3 txn .* 4 \S+ \S+ commit marker`)
+	v.expect("/topics/t/records", `4 \S+ \S+ commit marker .* 3 txn`)
 
 	var deleted kadm.Offsets
 	deleted.AddOffset("t", 0, 1, -1)
@@ -192,6 +193,8 @@ func TestSilentBroker(t *testing.T) {
 	v.expect("/", `broker-unresponsive Cause Broker 2 .* does not answer.* 1 up .* 2 unreachable `)
 	v.expect("/topics", `broker 2: not responding .* far in sync 1 1 1 of 1 – – – – – .* near in sync 1 1 1 of 1 1 \d+ B`)
 	v.expect("/topics/both/search", `broker 2: not responding.* 1 record found.* Some partitions were not read`)
+	v.expect("/topics/both/records", `broker 2: not responding.* 1 record found.* Some partitions were not read`)
+	v.expect("/topics/far/records", `^503 .* not responding`)
 	v.expect("/topics/both/download", `"found".* {"incomplete":"broker 2: not responding`)
 	v.expect("/topics/far/download", `^503 .* not responding`)
 }
@@ -202,7 +205,8 @@ func TestOversizedBatchIsSkipped(t *testing.T) {
 	producer := c.Producer(kgo.ProducerBatchMaxBytes(32<<20), kgo.ProducerBatchCompression(kgo.ZstdCompression()))
 	check(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: make([]byte, 17<<20)}).FirstErr())
 	c.Produce("t", 0, "after")
-	visit(t, c.Nodes[0]).expect("/topics/t/records", `decompresses to more than 16 MiB 1 .* after`)
+	visit(t, c.Nodes[0]).expect("/topics/t/records?before=2", `decompresses to more than 16 MiB 1 .* after`)
+	visit(t, c.Nodes[0]).expect("/topics/t/records", `after .* decompresses to more than 16 MiB`)
 	visit(t, c.Nodes[0]).expect("/topics/t/search?value=after", `after .* decompresses to more than 16 MiB`)
 	visit(t, c.Nodes[0]).expect("/topics/t/download?value=after", `"note":"[^"]* more than 16 MiB"} .*"after"`)
 }
@@ -240,7 +244,7 @@ func TestZooKeeperMode(t *testing.T) {
 	v := visit(t, c.Node(1))
 	// The ZooKeeper of these tests does not report on itself.
 	v.expect("/", `Partly checked .* \d controller up .* standalone`, "Metadata quorum")
-	v.expect("/topics/t/records", `one .* two`)
+	v.expect("/topics/t/records", `two .* one`)
 	v.expect("/znodes?path=/brokers/topics/t", `Children 1 partitions .* world:anyone:cdrwa .*"topic_id"`)
 	v.expect("/znodes?path=/for-brokers", `^403`, "private")
 	v.expect("/znodes?path=/config//users/./u", `keeps credentials here`, "private")

@@ -65,7 +65,8 @@ func TestWithheldRecordsAreMarkedAndNeedConsent(t *testing.T) {
 	}
 	begin()
 	v := visit(t, c.Node(1))
-	v.expect("/topics/t/records", `0 aborted .* 2 txn .* 4 aborted .* 6 undecided`)
+	v.expect("/topics/t/records", `6 undecided .* 4 aborted .* 2 txn .* 0 aborted`)
+	v.expect("/topics/t/records?offset=0", `0 aborted .* 2 txn .* 4 aborted .* 6 undecided`)
 	v.expect("/topics/t/search", `6 undecided .* 4 aborted .* 2 txn .* 0 aborted`)
 	v.expect("/topics/t/download", `"offset":4,[^}]*"outcome":"aborted"`)
 	const resend = "/topics/t/resend?partition=0&offset="

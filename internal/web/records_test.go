@@ -5,6 +5,7 @@ package web_test
 import (
 	"fmt"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -26,14 +27,71 @@ func TestPagesOfACompactedTopic(t *testing.T) {
 	check(t, producer.ProduceSync(t.Context(), records...).FirstErr())
 	check(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Key: []byte("last")}).FirstErr())
 	v := visit(t, c.Nodes[0])
-	v.expect("/topics/t/records", `Size 1,199 .* k11 .* k59 .* last`)
-	_, page := v.fetch("/topics/t/records")
+	v.expect("/topics/t/records?before=6001", `Size 1,199 .* k11 .* k59 .* last`)
+	v.expect("/topics/t/records", `Size 0 6,000 .* last .* k59 .* 1,199 .* k11 `, "k10 ")
+	v.expect(v.next("/topics/t/records"), `11 records found.* no more.* k10 .* k0 `, "k11")
+	_, page := v.fetch("/topics/t/records?before=6001")
 	older := firstMatch(t, `rel="prev" href="\.([^"]*)"`, page)
 	v.expect(older, `Size 99 .* k0 .* k10 `, "k11", "Older")
 
 	form := v.form("/topics/t/resend?partition=0&offset=99")
 	form.path = "/topics/t/resend?partition=0&offset=98"
 	form.submit(`^409 .* no record at offset 98`)
+}
+
+func TestRecordsOfAllPartitionsNewestFirst(t *testing.T) {
+	c := startCluster(t, clustertest.Config{Combined: 1})
+	c.CreateTopic("t", 4, 1, "retention.ms=-1")
+	v := visit(t, c.Nodes[0])
+	const page = "/topics/t/records"
+	v.expect(page, `^200 .* Value contains .* From .* 0 records found.* no more.* No records found`, "Older")
+
+	var records []*kgo.Record
+	var want []string
+	for i := range 120 { // A second apart, from 2020-01-01 00:00:00 on. Partition 0 stays empty.
+		key := fmt.Sprintf("k%03d", i)
+		want = slices.Insert(want, 0, key)
+		records = append(records, &kgo.Record{
+			Topic: "t", Partition: int32(1 + i%3), Timestamp: time.Unix(1577836800+int64(i), 0), Key: []byte(key),
+		})
+	}
+	check(t, c.Producer().ProduceSync(t.Context(), records...).FirstErr())
+	var got []string
+	for path := page; ; path = v.next(path) {
+		text := v.get(path)
+		got = append(got, regexp.MustCompile(`k\d{3}`).FindAllString(text, -1)...)
+		if strings.Contains(text, "no more") || len(got) > len(want) {
+			break
+		}
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the pages show %v; want %v", got, want)
+	}
+	for query, pattern := range map[string]string{
+		"partition=0":           `0 records found`,
+		"partition=2":           `40 records found.* k118 .* k001 `,
+		"key=k00&partition=1-2": `Searching: .* 7 records found.* k009 .* k000 `,
+		"from=2020-01-01+00:00:10&to=2020-01-01+00:00:12": `3 records found.* k012 .* k010 `,
+		// These name a position in one partition, in decimal, and list its records by rising offset.
+		"partition=1&offset=38":                `Size 38 .* k114 .* 39 .* k117 `,
+		"partition=1&before=10":                `Size 0 .* k000 .* 9 \S+ \S+ k027 null 0 B Cluster`,
+		"partition=1&time=2020-01-01+00:01:54": `Size 38 .* k114 .* k117 `,
+		"offset=39":                            `Partition 1: .* Size 39 .* k117 `,
+	} {
+		v.expect(page+"?"+query, pattern)
+	}
+}
+
+func TestRecordsOfATopicWithTooManyPartitions(t *testing.T) {
+	c := startCluster(t, clustertest.Config{Combined: 1})
+	c.CreateTopic("t", 1002, 1)
+	c.Produce("t", 999, "in-first-range")
+	c.Produce("t", 1001, "in-second-range")
+	v := visit(t, c.Nodes[0])
+	v.expect("/topics/t/records", `partitions 0-999, out of 1,002. Partitions 1000-1001 .* in-first-range`, "in-second")
+	v.expect("/topics/t/records?value=range", `partitions 0-999, out of 1,002.* 1 record found`)
+	v.expect("/topics/t/records?partition=1000-1001", `in-second-range`, "in-first")
+	v.expect("/topics/t/download", `^400 .* At most 1000 partitions`)
 }
 
 func TestRecordsAreReadableAndFound(t *testing.T) {
@@ -55,7 +113,7 @@ func TestRecordsAreReadableAndFound(t *testing.T) {
 		{"field": {"key:url=a/b"}},
 		{"field": {"", "name", "items.id=9007199254740993"}},
 	} {
-		for _, view := range []string{"search", "tail", "download"} {
+		for _, view := range []string{"records", "search", "tail", "download"} {
 			v.expect("/topics/t/"+view+"?"+query.Encode(), "fcller", "Other")
 		}
 	}

@@ -38,7 +38,7 @@ func checkDecoding(t *testing.T, c *clustertest.Cluster) {
 	}).FirstErr())
 	grant(t, c, kadm.NewACLs().Topics("t"), "alice", "*", kadm.OpRead)
 	operator, alice := visit(t, c.Node(2)).as("node", "n"), visit(t, c.Node(2)).as("alice", "a")
-	operator.expect("/topics/t/records", `{"name":"Ada"} Avro, id 1 10 B .* {"salary":42} .*Truncated binary not decoded: `+
+	operator.expect("/topics/t/records?offset=0", `{"name":"Ada"} Avro, id 1 10 B .* {"salary":42} .*Truncated binary not decoded: `+
 		`the data does not fit .*Unregistered binary not decoded: unknown schema 99 .* plain 5 B .* {"name":"Bob"} Avro, id 1 null`)
 	for _, view := range []string{"records", "search", "tail", "download"} {
 		operator.expect("/topics/t/"+view, "salary")

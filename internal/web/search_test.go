@@ -21,7 +21,10 @@ import (
 )
 
 // recordViews are all the ways to a topic's records.
-var recordViews = []string{"records", "records?single=1&offset=0", "search", "search?value=a", "tail", "download"}
+var recordViews = []string{
+	"records", "records?value=a", "records?offset=0", "records?single=1&offset=0", "search", "search?value=a", "tail",
+	"download",
+}
 
 var nextLink = regexp.MustCompile(`rel="next" href="[^"?]*(\?[^"]*)"`)
 
@@ -80,7 +83,7 @@ func TestSearch(t *testing.T) {
 	v := visit(t, c.Nodes[0])
 	const search = "/topics/t/search?"
 	for query, pattern := range map[string]string{
-		"":                         `Searching: .* 50 records found.* 2 39 .* k119 .* 1 39 .* k118 .* k070 \S+ h0 trace-070 \d+ B Cluster`,
+		"":                         `Searching: .* 50 records found.* 2 39 .* k119 .* 1 39 .* k118 .* k070 \S+ h0 trace-070 \d+ B Older Cluster`,
 		"key=k007":                 `1 record found.* Read 120 .* no more.* 1 2 .* k007`,
 		"value=[11":                `11 records found.* k119 .* k110 .* k011`,
 		"key=k11&value=5":          `1 record found.* k115`,

@@ -46,7 +46,7 @@ func TestBrowser_FindingsAndAbortedRecords(t *testing.T) {
 	b.emulate(1280, "light")
 
 	b.open(node.url + "/topics/payments/records")
-	b.expect("#records tbody", `^4 txn .* 6 aborted .* 8 txn `)
+	b.expect("#records tbody", ` 8 txn .* 6 aborted .* 0 4 txn `)
 	b.inspect("records-aborted")
 	b.open(node.url + "/topics/payments/resend?partition=0&offset=6")
 	b.expect("#withheld", "was aborted")

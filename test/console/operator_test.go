@@ -103,10 +103,11 @@ func TestBrowser_Operator(t *testing.T) {
 
 	at := first.Add(33 * time.Minute).In(time.FixedZone("", 5*3600+1800)).Format(time.DateTime)
 	b.click("Browse records")
+	b.click("Browse by offset")
 	b.submit("time", at)
 	look("records-local", "#records tbody", `^33 `+at)
 	b.click("Older")
-	b.click("Search all partitions")
+	b.click("records")
 	b.submit("to", at)
 	look("search-local", "#records tbody", `^\d 33 `+at)
 	b.click("Older")

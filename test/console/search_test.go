@@ -56,7 +56,7 @@ func TestBrowser_Search(t *testing.T) {
 	})
 	b := startBrowser(t)
 	b.open(node.url + "/topics/events")
-	b.click("Search all partitions")
+	b.click("Browse records")
 	b.expect("#outcome", `^50 records found`)
 	b.inspect("search-newest")
 
@@ -65,7 +65,7 @@ func TestBrowser_Search(t *testing.T) {
 		b.click("Continue") // A slow machine reaches the limit of time.
 	}
 	b.await("#records tbody", `^1 30,864 \S+ \S+ `+literal+" "+regexp.QuoteMeta(value)+" "+literal+" "+literal+` \d+ B$`)
-	b.await("main", `^events / search .* Search 1 record found`) // The progress is hidden again.
+	b.await("main", `^events / records .* Search More conditions 1 record found`) // The progress is hidden again.
 	b.inspect("search-found")
 
 	file := b.download("Download JSON Lines", "events.jsonl")

@@ -52,7 +52,8 @@ func TestTiers_AreShownByTheConsoleTheMetricsAndTheTools(t *testing.T) {
 	expect(tool("log-dirs --describe --topic-list old --bootstrap-server "+node.addr),
 		`"remoteSize":490,"remoteSegments":[1-7],"logStartOffset":0,"localLogStartOffset":7}`)
 	expect(page("/topics/old"), `In remote storage</dt><dd>490 B`, `>7</td><td class="num">490 B`)
-	expect(page("/topics/old/records?partition=0"), `v0`, `v6`)
+	expect(page("/topics/old/records?partition=0&offset=0"), `(?s)>v0<.*>v6<`)
+	expect(page("/topics/old/records"), `(?s)>v6<.*>v0<`)
 	expect(page("/metrics"), `remotelogsizebytes{topic="old"} 490\n`, `remotecopybytes_total 490\n`,
 		`remotecopylagbytes{topic="old"} 0\n`, `remotefetchbytespersec{topic="old"} [1-9]`)
 	expect(tool("doctor -v "+node.file), `tiers of old-0: offsets 0 to 6 are only in remote storage`)

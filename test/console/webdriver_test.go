@@ -196,7 +196,7 @@ func (b *browser) inspect(name string) {
 	b.t.Helper()
 	var faults map[string]bool
 	b.eval(`return {
-		"has elements from users' markup": !!document.querySelector("script:not([src$='static/console.js']), main img, marquee"),
+		"has elements from users' markup": !!document.querySelector("script:not([src^='static/']), main img, marquee"),
 		"loads from elsewhere": performance.getEntriesByType("resource").some(r => !r.name.startsWith(origin)),
 		"has no style": getComputedStyle(document.body).margin != "0px",
 		"is wider than the window": document.documentElement.scrollWidth > innerWidth,

@@ -14,6 +14,7 @@ var (
 	KaldaAuditEnable                            = Bool{"kalda.audit.enable"}
 	KaldaBalancerEnable                         = Bool{"kalda.balancer.enable"}
 	KaldaConsoleEnable                          = Bool{"kalda.console.enable"}
+	KaldaConsoleSessionsEnable                  = Bool{"kalda.console.sessions.enable"}
 	KaldaFastFailoverEnable                     = Bool{"kalda.fast.failover.enable"}
 	KaldaHTTPAnonymousEnable                    = Bool{"kalda.http.anonymous.enable"}
 	KaldaHTTPPlaintextLoginEnable               = Bool{"kalda.http.plaintext.login.enable"}
@@ -346,6 +347,7 @@ var (
 	KaldaAuthenticationTimeoutMs                         = Millis{"kalda.authentication.timeout.ms"}
 	KaldaBalancerIntervalMs                              = Millis{"kalda.balancer.interval.ms"}
 	KaldaBalancerRebuildDelayMs                          = Millis{"kalda.balancer.rebuild.delay.ms"}
+	KaldaConsoleSessionsLifetimeMs                       = Millis{"kalda.console.sessions.lifetime.ms"}
 	KaldaReachabilityTimeoutMs                           = Millis{"kalda.reachability.timeout.ms"}
 	KaldaRemoteStorageTimeoutMs                          = Millis{"kalda.remote.storage.timeout.ms"}
 	KaldaRequestSlowMs                                   = Millis{"kalda.request.slow.ms"}

@@ -43,7 +43,18 @@ type Scan struct {
 
 // NewScan prepares a scan, which must be closed.
 func (c *Cluster) NewScan(ranges []Range, maxBytes int64) *Scan {
-	f := &scanFetcher{cluster: c, own: map[meta.NodeID]*connection{}, failed: map[meta.NodeID]error{}}
+	return c.newScan(ranges, maxBytes, maxScanConnections)
+}
+
+// NewBriefScan is NewScan for an ordinary page. More of those run at once, so it keeps only one buffer.
+func (c *Cluster) NewBriefScan(ranges []Range, maxBytes int64) *Scan {
+	return c.newScan(ranges, maxBytes, 1)
+}
+
+func (c *Cluster) newScan(ranges []Range, maxBytes, connections int64) *Scan {
+	f := &scanFetcher{
+		cluster: c, maxOwn: connections, own: map[meta.NodeID]*connection{}, failed: map[meta.NodeID]error{},
+	}
 	return &Scan{
 		Ranges: ranges, MaxBytes: maxBytes, fetch: f.fetch, close: f.close,
 		codec: batch.Decompressor{MaxBytes: maxDecompressed, Gate: c.pool.gate},
@@ -153,6 +164,7 @@ const (
 // does not grow with the bytes read, and they do not delay other pages.
 type scanFetcher struct {
 	cluster *Cluster
+	maxOwn  int64
 	own     map[meta.NodeID]*connection
 	failed  map[meta.NodeID]error // so that a silent broker costs one timeout, not one for each partition
 }
@@ -166,7 +178,7 @@ func (f *scanFetcher) fetch(ctx context.Context, p Partition, offset int64, maxB
 	l, isLink := broker.(*link)
 	if isLink && maxBytes > sharedFetchBytes {
 		buffers := f.cluster.pool.cfg.Memory.Of(memory.Console) / (2 * fetchBytes) // Two scans may run at once.
-		if f.own[leader] == nil && int64(len(f.own)) < min(maxScanConnections, buffers) {
+		if f.own[leader] == nil && int64(len(f.own)) < min(f.maxOwn, buffers) {
 			f.own[leader] = l.newConnection(callTimeout)
 			f.own[leader].reuseBuffer = true
 		}

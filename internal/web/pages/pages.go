@@ -1,5 +1,5 @@
 // Package pages is the web console. Each page is a function that gathers a model within the user's
-// ACLs, and an html/template that shows it. The only script is static/console.js, and nothing is loaded from
+// ACLs, and an html/template that shows it. The only scripts are those in static, and nothing is loaded from
 // elsewhere. A GET changes nothing; forms.go passes submitted forms to package actions.
 //
 // Whatever a client of the cluster wrote passes through printable or preview, which bound its length and make
@@ -52,6 +52,7 @@ type Config struct {
 	Node     string // this node's name, such as "node 1"
 	Health   *healthquery.Cache
 	Gate     *access.Gate
+	Sessions *access.Sessions // nil without a login page
 	Contents access.Audience
 
 	Kafka *Kafka // nil on a ZooKeeper server
@@ -93,10 +94,8 @@ func New(cfg Config) http.Handler {
 		mux.Handle("GET /{$}", c.healthPage("Overview", "overview", overviewPage))
 		mux.Handle("GET /topics", c.page("Topics", "topics", topicsPage))
 		mux.Handle("GET /topics/{topic}", c.page("Topics", "topic", topicPage))
-		mux.Handle("GET /topics/{topic}/records", c.page("Topics", "records", recordsPage))
-		mux.Handle("GET /topics/{topic}/search", c.scan("search", searchPage))
-		mux.Handle("GET /topics/{topic}/tail", c.scan("tail", tailPage))
-		mux.Handle("GET /topics/{topic}/download", c.scan("", download))
+		c.handleRecords(mux)
+		c.handleLogin(mux)
 		mux.Handle("GET /brokers", c.healthPage("Brokers", "brokers", brokersPage))
 		mux.Handle("GET /brokers/{broker}", c.page("Brokers", "broker", brokerPage))
 		mux.Handle("GET /moves", c.page("Moves", "moves", movesPage))
@@ -210,7 +209,7 @@ func (c *console) serve(route route) http.HandlerFunc {
 		}
 		var out bytes.Buffer
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
-		if err = c.render(&out, r, route); err != nil {
+		if err = c.render(&out, r, route); err != nil && !r.redirectToLogin(err) {
 			refusal := access.RefusalOf(err)
 			r.Title, r.Model = http.StatusText(refusal.Status), oneLine(refusal)
 			refusal.WriteHeader(w)
@@ -225,7 +224,7 @@ var errBusy = errors.New("the console is busy; try again")
 
 func (c *console) render(out *bytes.Buffer, r *request, route route) (err error) {
 	var refusal *access.Refusal
-	r.User, refusal = c.Gate.Identify(r.http)
+	r.User, refusal = r.identify()
 	if refusal != nil {
 		return refusal
 	}

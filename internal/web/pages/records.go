@@ -1,236 +1,214 @@
 package pages
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
+	"path"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
-	"github.com/kalda/kalda/internal/core/acl"
-	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/query/kafkaquery"
 )
 
-// How many of a record's headers are shown.
-const (
-	maxListedHeaders = 4
-	maxHeaders       = 100
-)
+const progressInterval = 250 * time.Millisecond
 
-const (
-	maxHeaderBytes = 2 * maxValue // shown on a record's own page, after which its headers get only previews
-	maxPageBytes   = 32 << 20     // read for the records before an offset
-)
-
-type recordList struct {
-	kafkaquery.Partition
-	LastPartition int
-	Start, End    int64
-	From, Next    int64 // the page has all records between these offsets
-	backward      bool  // the page ends at Next, and From is yet to be found
-	Single        bool  // one record, at length
-	Records       []recordRow
-	view          *recordView
+// handleRecords serves the page of records. Its work has three kinds, which differ in their limits. The
+// newest records take a few fetches, like any other page, so they do not wait behind searches.
+func (c *console) handleRecords(mux *http.ServeMux) {
+	newest, search := c.page("Topics", "records", newestRecordsPage), c.scan("records", searchPage)
+	byOffset := c.page("Topics", "records-by-offset", recordsByOffsetPage)
+	mux.HandleFunc("GET /topics/{topic}/records", func(w http.ResponseWriter, r *http.Request) {
+		switch q := r.URL.Query(); {
+		case namesOffset(q):
+			byOffset(w, r)
+		case hasConditions(q):
+			search(w, r)
+		default:
+			newest(w, r)
+		}
+	})
+	mux.Handle("GET /topics/{topic}/search", search)
+	mux.Handle("GET /topics/{topic}/tail", c.scan("records", tailPage))
+	mux.Handle("GET /topics/{topic}/download", c.scan("", download))
+	mux.Handle("GET /static/records.css", staticFile("text/css; charset=utf-8"))
+	mux.Handle("GET /static/records.js", staticFile("text/javascript; charset=utf-8"))
+	mux.Handle("GET /static/json.js", staticFile("text/javascript; charset=utf-8"))
 }
 
-type recordRow struct {
-	kafkaquery.Partition
-	Offset, Timestamp int64
-	Key, Value        value
-	Size              int64 // of the value, as stored
-	Headers           []headerRow
-	MoreHeaders       int
-	Outcome           kafkaquery.Outcome
-	Note              string // instead of key and value
+// hasConditions reports whether an address selects records by their contents or their time.
+func hasConditions(q url.Values) bool {
+	isSet := func(name string) bool { return strings.Join(q[name], "") != "" }
+	return slices.ContainsFunc([]string{"key", "value", "field", "header", "from", "to"}, isSet)
 }
 
-type headerRow struct {
-	Key   string
-	Value value
+// recordsPage is the model of the page of records: the newest ones that meet the conditions, if any.
+type recordsPage struct {
+	*selection
+	Following bool // it is a live tail
+	Streamed  bool // the form has been sent ahead of the records
+
+	Records []recordRow
+	Scan    *kafkaquery.Scan
+	MaxTime time.Duration
+	Elapsed time.Duration
+	Percent int
+	Failed  bool // some partitions were not read
+
+	Next        string // the link to older records or, in a tail, to newer ones
+	NewestURL   string // the first page with these conditions
+	TailURL     string
+	DownloadURL string
+	NextRange   partitionRange // the following partitions of a topic that has too many for one page
 }
 
-// readableTopic returns the topic that the path names, if this request may get its records.
-func (r *request) readableTopic() (*meta.Topic, error) {
-	t, err := r.topic(acl.Read)
-	if err != nil {
-		return nil, err
+// partitionRange is a link to the same page for other partitions.
+type partitionRange struct{ Text, URL string }
+
+// newRecordsPage prepares the scan, which the caller must close. The error says which partitions it lacks.
+func newRecordsPage(ctx context.Context, r *request, selected *selection) (*recordsPage, error) {
+	ranges, err := selected.ranges(ctx, r.cluster)
+	p := &recordsPage{selection: selected, Scan: selected.newScan(r, ranges), MaxTime: scanTimeout}
+	p.NewestURL, p.DownloadURL = p.pageLink(r, "records", "", nil), p.pageLink(r, "download", "", nil)
+
+	q := p.query(r, "", nil)
+	for _, unsuited := range []string{"to", "late", "mib"} { // A tail has no end, and a limit of its own.
+		q.Del(unsuited)
 	}
-	if reason := r.whyNoContents(); reason != "" {
-		return nil, refuse(http.StatusForbidden, "%s", reason)
+	p.TailURL = "topics/" + p.Topic + "/tail?" + q.Encode()
+
+	following := int(p.partitions[len(p.partitions)-1].Index) + 1
+	if p.TopicPartitions > maxScanPartitions && following < p.TopicPartitions {
+		q := p.query(r, "", nil)
+		q.Set("partition", rangeFrom(following, p.TopicPartitions))
+		p.NextRange = partitionRange{q.Get("partition"), r.Self() + "?" + q.Encode()}
 	}
-	return t, nil
+	return p, err
 }
 
-func recordsPage(ctx context.Context, r *request) (any, error) {
+// rangeFrom returns the longest range from a partition on that one page may read.
+func rangeFrom(first, partitions int) string {
+	return fmt.Sprintf("%d-%d", first, min(first+maxScanPartitions, partitions)-1)
+}
+
+// selectForPage is newSelection for a page that looks back. The address that other pages link to must open
+// for any topic, so it takes as many partitions as it may, and the page says so.
+func selectForPage(r *request) (*selection, error) {
 	t, err := r.readableTopic()
 	if err != nil {
 		return nil, err
 	}
-	l := &recordList{LastPartition: len(t.Partitions) - 1, Single: r.Query.Has("single")}
-	l.view = newRecordView(r, t.Name)
-	index, err := strconv.Atoi(cmp.Or(r.Query.Get("partition"), "0"))
-	if err != nil || index < 0 || index > l.LastPartition {
-		return nil, refuse(http.StatusBadRequest, "The partition must be a number from 0 to %d.", l.LastPartition)
+	wantsAll := strings.TrimSpace(r.Query.Get("partition")) == ""
+	if wantsAll && len(t.Partitions) > maxScanPartitions && r.viewName() == "records" {
+		r.Query.Set("partition", rangeFrom(0, len(t.Partitions)))
 	}
-	l.Partition = kafkaquery.Partition{Topic: t.Name, Index: int32(index)}
-	if r.Query.Get("partition") == "" {
-		l.Partition = firstWithRecords(ctx, r, partitionsOf(t))
+	return newSelection(r, maxScanMiB)
+}
+
+// viewName returns the last element of the page's path.
+func (r *request) viewName() string { return path.Base(r.http.URL.Path) }
+
+func (p *recordsPage) pageLink(r *request, view, cursorName string, c cursor) string {
+	return "topics/" + p.Topic + "/" + p.link(r, view, cursorName, c)
+}
+
+func (p *recordsPage) readNewest(ctx context.Context) {
+	keep := func(partition kafkaquery.Partition, rec *kafkaquery.Record) (recordRow, bool) {
+		if !p.matches(ctx, rec) {
+			return recordRow{}, false
+		}
+		return p.view.row(ctx, partition, false), true
 	}
-	if err := l.seek(ctx, r); err != nil {
+	p.Records = kafkaquery.Newest(ctx, p.Scan, pageSize, keep)
+}
+
+// conclude notes what the scan has left out, and links to the older records in a view.
+func (p *recordsPage) conclude(r *request, rangesErr error, view string) {
+	err := errors.Join(rangesErr, p.Scan.Err())
+	r.warn(err)
+	r.warn(p.undecodedWarning())
+	p.Failed = err != nil
+	if p.Scan.Unread() > 0 || p.Failed {
+		p.Next = p.pageLink(r, view, "before", p.advance(p.before, p.Scan.Ranges, endOf))
+	}
+}
+
+// newestRecordsPage returns the newest records, without any condition.
+func newestRecordsPage(ctx context.Context, r *request) (any, error) {
+	selected, err := selectForPage(r)
+	if err != nil {
 		return nil, err
 	}
-	if l.backward {
-		r.warn(l.readBackward(ctx, r))
-		return l, nil
+	selected.isBrief = true
+	r.Refreshable = r.Query.Has("live") // The page offers the live tail instead.
+	began := time.Now()
+	p, err := newRecordsPage(ctx, r, selected)
+	defer p.Scan.Close()
+	if len(p.Scan.Ranges) == 0 {
+		return nil, err
 	}
-	l.Next, err = r.cluster.ReadRecords(ctx, l.Partition, l.From, func(rec *kafkaquery.Record) bool {
-		l.Records = append(l.Records, l.row(ctx, rec))
-		return !l.Single && len(l.Records) < pageSize
-	})
-	r.warn(err)
-	return l, nil
-}
-
-// readBackward reads the records before Next. Compaction may have left any gaps between their offsets.
-func (l *recordList) readBackward(ctx context.Context, r *request) error {
-	older := kafkaquery.Range{Partition: l.Partition, Start: l.Start, End: l.Next}
-	scan := r.cluster.NewScan([]kafkaquery.Range{older}, maxPageBytes)
-	defer scan.Close()
-	keep := func(_ kafkaquery.Partition, rec *kafkaquery.Record) (recordRow, bool) {
-		return l.row(ctx, rec), true
+	p.readNewest(ctx)
+	p.Elapsed, p.MaxTime = time.Since(began), pageTimeout
+	view := "records"
+	if p.Scan.Limited {
+		view = "search" // It has more time, which remote storage may need.
 	}
-	count := pageSize
-	if l.Single {
-		count = 1
+	p.conclude(r, err, view)
+	return p, nil
+}
+
+// searchPage sends the form at once, then its progress, and returns the newest matches.
+func searchPage(ctx context.Context, r *request) (any, error) {
+	selected, err := selectForPage(r)
+	if err != nil {
+		return nil, err
 	}
-	l.Records = kafkaquery.Newest(ctx, scan, count, keep)
-	slices.SortFunc(l.Records, by(func(row recordRow) int64 { return row.Offset }))
-	l.From = scan.Ranges[0].End
-	return errors.Join(scan.Err(), ctx.Err())
-}
-
-func (l *recordList) row(ctx context.Context, rec *kafkaquery.Record) recordRow {
-	l.view.load(rec)
-	return l.view.row(ctx, l.Partition, l.Single)
-}
-
-// DownloadURL returns the link to this record alone, whole and as it is stored.
-func (row recordRow) DownloadURL() string {
-	return fmt.Sprintf("topics/%s/download?raw=1&partition=%d&after=%v&before=%v",
-		row.Topic, row.Index, cursor{row.Offset}, cursor{row.Offset + 1})
-}
-
-func firstWithRecords(ctx context.Context, r *request, among []kafkaquery.Partition) kafkaquery.Partition {
-	ends, _ := r.cluster.Offsets(ctx, among, kafkaquery.Latest) // Only the chosen one has to be available.
-	for _, p := range among {
-		if ends[p] > 0 {
-			return p
+	began := time.Now()
+	p, err := newRecordsPage(ctx, r, selected)
+	defer p.Scan.Close()
+	r.Model, p.Streamed = p, true
+	r.send("records-top", r)
+	r.send("search-progress", p)
+	offsets := float64(max(1, p.Scan.Unread()))
+	p.Scan.Progress = func() {
+		if elapsed := time.Since(began); elapsed-p.Elapsed >= progressInterval {
+			// The search ends with the ranges or at a limit, whichever comes first.
+			done := max(1-float64(p.Scan.Unread())/offsets, float64(p.Scan.Bytes)/float64(p.MaxBytes),
+				float64(elapsed)/float64(scanTimeout))
+			p.Elapsed, p.Percent = elapsed, min(100, int(100*done))
+			r.send("search-progress", p)
 		}
 	}
-	return among[0]
+	p.readNewest(ctx)
+	p.Elapsed = time.Since(began)
+	p.conclude(r, err, r.viewName())
+	return p, nil
 }
 
-// seek finds the log's ends and where the page begins or ends. By default it ends with the log.
-func (l *recordList) seek(ctx context.Context, r *request) (err error) {
-	offsetAt := func(timestamp int64) int64 {
-		offsets, lookupErr := r.cluster.Offsets(ctx, []kafkaquery.Partition{l.Partition}, timestamp)
-		err = cmp.Or(err, lookupErr)
-		return offsets[l.Partition]
+// tailPage returns the newest matches after a cursor. The script asks for Next every second, so the login,
+// the ACLs and the rule for contents are checked each time.
+func tailPage(ctx context.Context, r *request) (any, error) {
+	t, err := r.readableTopic()
+	if err != nil {
+		return nil, err
 	}
-	l.Start, l.End = offsetAt(kafkaquery.Earliest), offsetAt(kafkaquery.Latest)
-	switch at, offset := strings.TrimSpace(r.Query.Get("time")), strings.TrimSpace(r.Query.Get("offset")); {
-	case err != nil:
-	case at != "":
-		timestamp, ok := parseTime(at, r.Now)
-		if !ok {
-			return errBadTime
-		}
-		l.From = offsetAt(max(0, timestamp))
-		if l.From < 0 {
-			l.From = l.End
-		}
-	case offset != "":
-		l.From, err = parseOffset(offset)
-	case r.Query.Has("before"):
-		l.From, err = parseOffset(r.Query.Get("before"))
-		l.backward = true
-	default:
-		l.From, l.backward = l.End, true
+	if isOfEarlierTopic(r, t) {
+		r.warn(errRecreated)
+		r.Query.Del("id")
+		r.Query.Set("after", "") // All records of the new topic are new.
 	}
-	l.From = max(l.Start, min(l.From, l.End))
-	l.Next = l.From
-	return err
-}
-
-func parseOffset(text string) (int64, error) {
-	offset, err := strconv.ParseInt(strings.ReplaceAll(text, ",", ""), 10, 64)
-	if err != nil || offset < 0 {
-		return 0, refuse(http.StatusBadRequest, "The offset must be a whole number, 0 or more.")
+	selected, err := newSelection(r, maxTailMiB)
+	if err != nil {
+		return nil, err
 	}
-	return offset, nil
-}
-
-var errBadTime = refuse(http.StatusBadRequest, "The time must look like 2025-03-01 14:30, 2025-03-01T14:30:00+01:00, 15m (ago) or 1740839400000 (milliseconds since 1970).")
-
-func parseTime(text string, now time.Time) (ms int64, ok bool) {
-	if ms, err := strconv.ParseInt(text, 10, 64); err == nil {
-		return ms, ms >= 0
-	}
-	if ago, err := time.ParseDuration(text); err == nil {
-		return now.Add(-ago.Abs()).UnixMilli(), true
-	}
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly} {
-		if t, err := time.Parse(layout, strings.Replace(text, " ", "T", 1)); err == nil {
-			return t.UnixMilli(), true
-		}
-	}
-	return 0, false
-}
-
-// noteOn returns what stands in place of the key and value of a marker or an unreadable batch, or "".
-func noteOn(rec *kafkaquery.Record) string {
-	switch {
-	case rec.Err != nil:
-		return rec.Err.Error()
-	case rec.Control: // Its key is a version and a type, of two bytes each.
-		markers := map[string]string{"\x00\x00\x00\x00": "abort marker", "\x00\x00\x00\x01": "commit marker"}
-		return cmp.Or(markers[string(rec.Key)], "control record")
-	}
-	return ""
-}
-
-func (v *recordView) row(ctx context.Context, p kafkaquery.Partition, atLength bool) recordRow {
-	rec := v.stored
-	row := recordRow{Partition: p, Offset: rec.Offset, Timestamp: rec.Timestamp, Note: noteOn(rec)}
-	if row.Note != "" {
-		return row
-	}
-	limit, headers := maxPreview, min(rec.Headers.Len(), maxListedHeaders)
-	if atLength {
-		limit, headers = maxValue, min(rec.Headers.Len(), maxHeaders)
-	}
-	row.Key, row.Value = v.key(ctx).preview(limit/4), v.value(ctx).preview(limit)
-	if atLength && !v.raw {
-		row.Value.indentJSON(v.value(ctx).data)
-	}
-	row.Size = int64(len(rec.Value))
-	row.Outcome, row.MoreHeaders = rec.Outcome, rec.Headers.Len()-headers
-	room := maxHeaderBytes
-	for i, h := range rec.Headers.All() {
-		if i == headers {
-			break
-		}
-		headerLimit := maxPreview / 4
-		if atLength {
-			headerLimit = max(maxPreview, min(len(h.Value), maxValue, room))
-			room -= min(len(h.Value), headerLimit)
-		}
-		row.Headers = append(row.Headers, headerRow{printable(h.Key), preview(h.Value, headerLimit)})
-	}
-	return row
+	p, err := newRecordsPage(ctx, r, selected)
+	defer p.Scan.Close()
+	p.Following = true
+	p.Next = p.pageLink(r, "tail", "after", p.advance(p.after, p.Scan.Ranges, endOf))
+	p.readNewest(ctx)
+	r.warn(errors.Join(err, p.Scan.Err(), p.undecodedWarning()))
+	return p, nil
 }

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"math"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -31,9 +33,11 @@ var errRecreated = errors.New("the topic was deleted and created again")
 
 // selection is the records that the query parameters of a search, a live tail or a download ask for.
 type selection struct {
-	Topic      string
-	MaxBytes   int64
-	partitions []kafkaquery.Partition
+	Topic           string
+	TopicPartitions int // also those that are not selected
+	MaxBytes        int64
+	partitions      []kafkaquery.Partition
+	isBrief         bool // it is read within the limits of an ordinary page
 
 	*filter
 	late bool // read past the first record that is newer than the filter's range
@@ -81,7 +85,9 @@ func newSelection(r *request, maxMiB int) (*selection, error) {
 		return nil, refuse(http.StatusForbidden, "This request came from a page of another site. Other sites may link to this page, but may not load it themselves.")
 	}
 	q := r.Query
-	s := &selection{Topic: t.Name, late: q.Has("late"), topicID: t.ID.String()}
+	s := &selection{
+		Topic: t.Name, TopicPartitions: len(t.Partitions), late: q.Has("late"), topicID: t.ID.String(),
+	}
 	if isOfEarlierTopic(r, t) {
 		return nil, refuse(http.StatusGone, "The offsets in this link belong to a deleted topic of this name.")
 	}
@@ -183,10 +189,14 @@ func (s *selection) ranges(ctx context.Context, k *kafkaquery.Cluster) ([]kafkaq
 
 // newScan returns a scan that ends with the user's login, or with the topic.
 func (s *selection) newScan(r *request, ranges []kafkaquery.Range) *kafkaquery.Scan {
-	scan, identified := r.cluster.NewScan(ranges, s.MaxBytes), r.Now
+	prepare := r.cluster.NewScan
+	if s.isBrief {
+		prepare = r.cluster.NewBriefScan
+	}
+	scan, identified := prepare(ranges, s.MaxBytes), r.Now
 	scan.Check = func() error {
 		if time.Since(identified) >= loginInterval {
-			if _, refusal := r.Gate.Identify(r.http); refusal != nil {
+			if _, refusal := r.identify(); refusal != nil {
 				return refusal
 			}
 			if _, err := r.readableTopic(); err != nil { // The leader may have missed a revocation.
@@ -220,10 +230,15 @@ func endOf(r kafkaquery.Range) int64   { return r.End }
 // link returns the address of a view of this selection, with at most one cursor. Times such as 15m become
 // absolute, so that the next page covers the same range.
 func (s *selection) link(r *request, view, cursorName string, c cursor) string {
-	q := r.http.URL.Query()
+	return view + "?" + s.query(r, cursorName, c).Encode()
+}
+
+func (s *selection) query(r *request, cursorName string, c cursor) url.Values {
+	q := maps.Clone(r.Query)
 	for name := range q {
 		ofCursor := name == "after" || name == "before" || name == "id"
-		if ofCursor || strings.Join(q[name], "") == "" && name != "raw" && name != "late" {
+		isUnused := strings.Join(q[name], "") == "" && name != "raw" && name != "late"
+		if ofCursor || isUnused {
 			q.Del(name)
 		}
 	}
@@ -236,5 +251,8 @@ func (s *selection) link(r *request, view, cursorName string, c cursor) string {
 		q.Set(cursorName, c.String())
 		q.Set("id", s.topicID)
 	}
-	return view + "?" + q.Encode()
+	return q
 }
+
+// FirstPartition returns the lowest partition that is selected.
+func (s *selection) FirstPartition() int32 { return s.partitions[0].Index }
