@@ -33,6 +33,9 @@ type Cluster struct {
 	BindHost       bool   `json:"bindHost"` // Listen on the host's address only, as loopback hosts do.
 	PortOffset     int    `json:"portOffset"`
 	SchemaRegistry bool   `json:"schemaRegistry"`
+	// OpenConsole lets users see and do in the console what their ACLs allow. A cluster that was made without
+	// it stays so, also on the nodes that are added later.
+	OpenConsole bool `json:"openConsole,omitempty"`
 	// HighestRemoved keeps a new node from getting the id, and so the dynamic settings, of a removed one.
 	HighestRemoved int `json:"highestRemoved,omitempty"`
 }

@@ -60,7 +60,28 @@ func (c *Cluster) kafkaSettings(n Node) File {
 		Replication(len(c.Nodes)),
 		Timeouts(),
 		web,
+		c.console(),
 	}
+}
+
+func (c *Cluster) console() Section {
+	s := Section{Comment: "Users log in to the console, and see and do there what their ACLs allow."}
+	if c.OpenConsole {
+		s.add("kalda.console.contents", "all")
+		s.add("kalda.console.actions", "all")
+		s.add("kalda.console.sessions.enable", "true")
+	}
+	return s
+}
+
+// WaivesLogin reports whether overrides, as key=value, may let the console serve clients without a login.
+// Such a cluster must not get OpenConsole unasked.
+func WaivesLogin(overrides []string) bool {
+	return slices.ContainsFunc(overrides, func(override string) bool {
+		key, value, _ := strings.Cut(override, "=")
+		isOff := strings.EqualFold(strings.TrimSpace(value), "false")
+		return strings.TrimSpace(key) == "kalda.http.anonymous.enable" && !isOff
+	})
 }
 
 func (c *Cluster) identity(n Node) Section {

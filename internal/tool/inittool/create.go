@@ -67,6 +67,7 @@ func (c *change) chooseLayout() error {
 		ID: storage.RandomUUID(), ZooKeeper: o.Has("zookeeper"),
 		BindHost: o.Has("bind-host"), SchemaRegistry: o.Has("schema-registry"),
 	}
+	c.Cluster.OpenConsole = !c.Cluster.ZooKeeper && !setup.WaivesLogin(o.AllValues("override"))
 	if c.Cluster.PortOffset, err = o.Int("port-offset", 0); err != nil {
 		return err
 	}
