@@ -56,7 +56,8 @@ type recordsPage struct {
 	MaxTime time.Duration
 	Elapsed time.Duration
 	Percent int
-	Failed  bool // some partitions were not read
+	Failed  bool  // some partitions were not read
+	missing error // why Scan lacks some partitions, if it does
 
 	Next        string // the link to older records or, in a tail, to newer ones
 	NewestURL   string // the first page with these conditions
@@ -68,10 +69,11 @@ type recordsPage struct {
 // partitionRange is a link to the same page for other partitions.
 type partitionRange struct{ Text, URL string }
 
-// newRecordsPage prepares the scan, which the caller must close. The error says which partitions it lacks.
-func newRecordsPage(ctx context.Context, r *request, selected *selection) (*recordsPage, error) {
+// newRecordsPage prepares the scan, which the caller must close.
+func newRecordsPage(ctx context.Context, r *request, selected *selection) *recordsPage {
 	ranges, err := selected.ranges(ctx, r.cluster)
-	p := &recordsPage{selection: selected, Scan: selected.newScan(r, ranges), MaxTime: scanTimeout}
+	scan := selected.newScan(r, ranges)
+	p := &recordsPage{selection: selected, Scan: scan, missing: err, MaxTime: scanTimeout}
 	p.NewestURL, p.DownloadURL = p.pageLink(r, "records", "", nil), p.pageLink(r, "download", "", nil)
 
 	q := p.query(r, "", nil)
@@ -86,7 +88,7 @@ func newRecordsPage(ctx context.Context, r *request, selected *selection) (*reco
 		q.Set("partition", rangeFrom(following, p.TopicPartitions))
 		p.NextRange = partitionRange{q.Get("partition"), r.Self() + "?" + q.Encode()}
 	}
-	return p, err
+	return p
 }
 
 // rangeFrom returns the longest range from a partition on that one page may read.
@@ -126,8 +128,8 @@ func (p *recordsPage) readNewest(ctx context.Context) {
 }
 
 // conclude notes what the scan has left out, and links to the older records in a view.
-func (p *recordsPage) conclude(r *request, rangesErr error, view string) {
-	err := errors.Join(rangesErr, p.Scan.Err())
+func (p *recordsPage) conclude(r *request, view string) {
+	err := errors.Join(p.missing, p.Scan.Err())
 	r.warn(err)
 	r.warn(p.undecodedWarning())
 	p.Failed = err != nil
@@ -145,10 +147,10 @@ func newestRecordsPage(ctx context.Context, r *request) (any, error) {
 	selected.isBrief = true
 	r.Refreshable = r.Query.Has("live") // The page offers the live tail instead.
 	began := time.Now()
-	p, err := newRecordsPage(ctx, r, selected)
+	p := newRecordsPage(ctx, r, selected)
 	defer p.Scan.Close()
 	if len(p.Scan.Ranges) == 0 {
-		return nil, err
+		return nil, p.missing
 	}
 	p.readNewest(ctx)
 	p.Elapsed, p.MaxTime = time.Since(began), pageTimeout
@@ -156,7 +158,7 @@ func newestRecordsPage(ctx context.Context, r *request) (any, error) {
 	if p.Scan.Limited {
 		view = "search" // It has more time, which remote storage may need.
 	}
-	p.conclude(r, err, view)
+	p.conclude(r, view)
 	return p, nil
 }
 
@@ -167,7 +169,7 @@ func searchPage(ctx context.Context, r *request) (any, error) {
 		return nil, err
 	}
 	began := time.Now()
-	p, err := newRecordsPage(ctx, r, selected)
+	p := newRecordsPage(ctx, r, selected)
 	defer p.Scan.Close()
 	r.Model, p.Streamed = p, true
 	r.send("records-top", r)
@@ -184,7 +186,7 @@ func searchPage(ctx context.Context, r *request) (any, error) {
 	}
 	p.readNewest(ctx)
 	p.Elapsed = time.Since(began)
-	p.conclude(r, err, r.viewName())
+	p.conclude(r, r.viewName())
 	return p, nil
 }
 
@@ -204,11 +206,11 @@ func tailPage(ctx context.Context, r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := newRecordsPage(ctx, r, selected)
+	p := newRecordsPage(ctx, r, selected)
 	defer p.Scan.Close()
 	p.Following = true
 	p.Next = p.pageLink(r, "tail", "after", p.advance(p.after, p.Scan.Ranges, endOf))
 	p.readNewest(ctx)
-	r.warn(errors.Join(err, p.Scan.Err(), p.undecodedWarning()))
+	r.warn(errors.Join(p.missing, p.Scan.Err(), p.undecodedWarning()))
 	return p, nil
 }
