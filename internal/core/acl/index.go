@@ -95,7 +95,7 @@ func grantPrefix(resource ResourceType, op Operation, principalName string) stri
 func (x *Index) grantedPatterns(q Request) iter.Seq2[PatternType, string] {
 	var prefixes []string
 	for op := range TwoPhaseCommit + 1 {
-		if op == All || op == q.Operation || op.implies(q.Operation) {
+		if op == All || op == q.Operation || op.Implies(q.Operation) {
 			prefixes = append(prefixes,
 				grantPrefix(q.Resource, op, q.Principal.Name), grantPrefix(q.Resource, op, Wildcard))
 		}

@@ -95,7 +95,7 @@ func (m *matches) add(byName *rules, q *Request) {
 			}
 			named := r.Operation == All || r.Operation == q.Operation
 			if r.Permission == Allow {
-				m.allow = m.allow || named || r.Operation.implies(q.Operation)
+				m.allow = m.allow || named || r.Operation.Implies(q.Operation)
 			} else {
 				m.deny = m.deny || named
 			}

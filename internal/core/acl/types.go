@@ -134,8 +134,8 @@ func (t ResourceType) Operations() []Operation {
 	}
 }
 
-// implies reports whether the permission to do o includes the permission to do other.
-func (o Operation) implies(other Operation) bool {
+// Implies reports whether the permission to do o includes the permission to do other.
+func (o Operation) Implies(other Operation) bool {
 	return other == Describe && (o == Read || o == Write || o == Delete || o == Alter) ||
 		other == DescribeConfigs && o == AlterConfigs
 }

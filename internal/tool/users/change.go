@@ -11,29 +11,26 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/rights"
 	"github.com/kalda/kalda/internal/query/kafkaquery"
 	"github.com/kalda/kalda/internal/tool/java"
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
-var (
-	// portableName matches the names that all clients encode alike in a SCRAM exchange.
-	portableName = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^[\w.@+-]+$`)
-	})
-	topicName = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^([\w.-]{1,249}\*?|\*)$`)
-	})
-)
+// portableName matches the names that all clients encode alike in a SCRAM exchange.
+var portableName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[\w.@+-]+$`)
+})
 
 func (c *command) create(ctx context.Context) error {
 	if !portableName().MatchString(c.name) || c.name == "ANONYMOUS" {
 		return opt.Errorf("a user's name consists of ASCII letters, digits and . _ - @ +, and is not ANONYMOUS")
 	}
-	grants, err := planGrants(c.options)
+	requested, err := requestedRights(c.options)
 	if err != nil {
 		return err
 	}
+	grants := toUserACLs(requested.ACLs())
 	mechanism := strings.ToUpper(c.options.ValueOr("mechanism", c.defaultMechanism()))
 	if _, known := mechanisms[mechanism]; !known {
 		return opt.Errorf("--mechanism must be SCRAM-SHA-256 or SCRAM-SHA-512")
@@ -75,40 +72,28 @@ func (c *command) create(ctx context.Context) error {
 	return nil
 }
 
-// planGrants returns the fewest ACLs that give the rights in the options. Read and Write imply Describe, and
-// Write on any topic allows idempotent writes (KIP-679).
-func planGrants(o *opt.Options) (grants []kafkaquery.UserACL, _ error) {
-	rights := []struct {
-		flag      string
-		operation kmsg.ACLOperation
-		resource  kmsg.ACLResourceType
-	}{
-		{"produce", kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTopic},
-		{"consume", kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic},
-		{"group", kmsg.ACLOperationRead, kmsg.ACLResourceTypeGroup},
-		{"transactional-id", kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTransactionalId},
+// requestedRights returns the rights that the options name.
+func requestedRights(o *opt.Options) (set rights.Set, _ error) {
+	for _, kind := range rights.Kinds() {
+		set.Add(kind, o.AllValues(kind.String())...)
 	}
-	for _, right := range rights {
-		for _, name := range o.AllValues(right.flag) {
-			prefix, isPrefix := strings.CutSuffix(name, "*")
-			isBadTopic := right.resource == kmsg.ACLResourceTypeTopic && !topicName().MatchString(name)
-			if name == "" || isBadTopic || strings.ContainsAny(prefix, "*,") {
-				return nil, opt.Errorf("--%s %q is neither a name nor a prefix with a final *; repeat the option for several",
-					right.flag, name)
-			}
-			grant := kafkaquery.UserACL{
-				Permission: kmsg.ACLPermissionTypeAllow, Operation: right.operation, Host: "*",
-				ResourceType: right.resource, Name: name, PatternType: kmsg.ACLResourcePatternTypeLiteral,
-			}
-			if isPrefix && prefix != "" {
-				grant.Name, grant.PatternType = prefix, kmsg.ACLResourcePatternTypePrefixed
-			}
-			if !slices.Contains(grants, grant) {
-				grants = append(grants, grant)
-			}
+	for _, right := range set.Rights {
+		if err := right.Check(); err != nil {
+			return set, opt.Errorf("--%s %v; repeat the option for several", right.Kind, err)
 		}
 	}
-	return grants, nil
+	return set, nil
+}
+
+func toUserACLs(acls []rights.ACL) (converted []kafkaquery.UserACL) {
+	for _, a := range acls {
+		converted = append(converted, kafkaquery.UserACL{
+			Permission: kmsg.ACLPermissionType(a.Permission), Operation: kmsg.ACLOperation(a.Operation), Host: a.Host,
+			ResourceType: kmsg.ACLResourceType(a.Resource), Name: a.Name,
+			PatternType: kmsg.ACLResourcePatternType(a.Type),
+		})
+	}
+	return converted
 }
 
 func (c *command) grant(ctx context.Context, grants []kafkaquery.UserACL) error {
