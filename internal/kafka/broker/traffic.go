@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"iter"
 	"net/netip"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/format/montag"
 	"github.com/kalda/kalda/internal/format/principal"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
+	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/obs/traffic"
 )
 
@@ -35,16 +37,13 @@ func (b *Broker) answerTraffic(user authorizer.Session, request, response *kmsg.
 	for i := range report.Clients {
 		c := &report.Clients[i]
 		host, _ := netip.ParseAddr(c.Host)
-		c.IsNode = c.ClaimsToBeNode() && b.cfg.Authorizer.Session(principal.User(c.User), host).
+		c.IsNode = c.IsNode || c.ClaimsToBeNode() && b.cfg.Authorizer.Session(principal.User(c.User), host).
 			Allows(acl.ClusterAction, acl.Cluster, acl.ClusterName)
 	}
-	table := b.Host().Table()
-	for t := range table.Topics() {
-		isCurrent := table.Topic(t.Name) == t // A new topic may have taken the name.
-		isSelected := q.Topic == "" || q.Topic == t.Name
-		if !isCurrent || !isSelected {
-			continue
-		}
+	if q.History && user.Allows(acl.Describe, acl.Topic, q.Topic) {
+		report.Histories = []traffic.History{b.topicHistory(q.Topic, seconds)}
+	}
+	for t := range b.selectedTopics(q.Topic) {
 		active, total := b.activePartitions(t.Partitions, seconds)
 		if len(active) == 0 || !user.Allows(acl.Describe, acl.Topic, t.Name) {
 			continue
@@ -57,6 +56,35 @@ func (b *Broker) answerTraffic(user authorizer.Session, request, response *kmsg.
 	report.Sort(q.Order)
 	report.Truncate()
 	montag.SetJSON(response, montag.Traffic, report)
+}
+
+// selectedTopics yields the hosted topic with a name, or all of them if that is empty.
+func (b *Broker) selectedTopics(name string) iter.Seq[*partition.Topic] {
+	table := b.Host().Table()
+	if name == "" {
+		return table.TopicsByName()
+	}
+	return func(yield func(*partition.Topic) bool) {
+		if t := table.Topic(name); t != nil {
+			yield(t)
+		}
+	}
+}
+
+// topicHistory returns the past traffic of the topic's replicas that are hosted here.
+func (b *Broker) topicHistory(name string, seconds float64) traffic.History {
+	history := traffic.History{Broker: int32(b.cfg.NodeID)}
+	var windows []*traffic.Window
+	if t := b.Host().Table().Topic(name); t != nil {
+		_, history.Now = b.activePartitions(t.Partitions, seconds)
+		for _, p := range t.Partitions {
+			if p != nil {
+				windows = append(windows, &p.Traffic.Recent)
+			}
+		}
+	}
+	history.Rates = b.metrics.Recent.History(windows)
+	return history
 }
 
 // activePartitions returns the partitions with recent traffic. Those that are not hosted here are nil.

@@ -59,6 +59,9 @@ func (c *Conn) SetSoftware(name, version string) {
 func (c *Conn) updateIdentity() {
 	software := obs.Clip(c.Software) + " " + obs.Clip(c.SoftwareVersion)
 	c.accounting.meter.Identify(c.identity(), strings.TrimSpace(software))
+	if c.onBehalfOf != nil {
+		c.accounting.meter.MarkAsNode()
+	}
 }
 
 // identity names the client as its quotas do, so a connection of the web console belongs to its user.

@@ -34,6 +34,7 @@ type Ledger struct {
 type account struct {
 	counts           ring
 	software         string
+	isNode           bool // see Meter.MarkAsNode
 	lastError        kerr.Code
 	throttle         time.Duration // the latest delay
 	throttledThrough int64         // the last interval in which throttle is reported
@@ -98,6 +99,7 @@ func (a *account) describe(interval int64, seconds float64) Client {
 	c := Client{
 		Requests: float64(sum.Requests) / seconds, Errors: float64(sum.Errors) / seconds,
 		BytesIn: float64(sum.BytesIn) / seconds, BytesOut: float64(sum.BytesOut) / seconds,
+		IsNode: a.isNode,
 	}
 	if a.software != "" {
 		c.Software = []string{a.software}
@@ -130,6 +132,7 @@ func (l *Ledger) depart(m *Meter) {
 	a := l.departed[who]
 	a.counts.merge(&m.counts)
 	a.software = cmp.Or(m.software, a.software)
+	a.isNode = a.isNode || m.isNode
 	if recent.Errors > 0 {
 		a.lastError = m.lastError
 	}
@@ -170,6 +173,11 @@ func (m *Meter) Identify(who Identity, software string) {
 		}
 		m.who, m.software = who, obs.Clip(software)
 	})
+}
+
+// MarkAsNode sets Client.IsNode for a connection that a node has opened under the name of a console's user.
+func (m *Meter) MarkAsNode() {
+	m.whileOpen(func() { m.isNode = true })
 }
 
 // Close ends the connection. Its counts are reported until they are too old.

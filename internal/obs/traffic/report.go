@@ -26,6 +26,8 @@ type Question struct {
 	User       string `json:"user,omitempty"`  // selects clients
 	Topic      string `json:"topic,omitempty"` // selects a topic and its partitions
 	Order      Order  `json:"order,omitempty"` // decides which rows are kept if there are too many
+	// History asks for the past of Topic. Brokers before 0.6.0 ignore it.
+	History bool `json:"history,omitempty"`
 }
 
 // Report is the recent traffic of one broker or of several. It leaves out idle topics and partitions. Its
@@ -35,6 +37,8 @@ type Report struct {
 	Topics     []Topic     `json:"topics"`
 	Partitions []Partition `json:"partitions"`
 	Truncated  bool        `json:"truncated"` // a broker had more than MaxRows clients or partitions
+	// Histories has one entry for each broker that has answered Question.History.
+	Histories []History `json:"histories,omitempty"`
 }
 
 // Identity is what the connections of one client have in common.
@@ -57,7 +61,7 @@ type Client struct {
 	Errors       float64  `json:"errors_per_second"`
 	RecentErrors []string `json:"recent_errors"`
 	ThrottleMs   int64    `json:"throttle_ms"` // the longest of its connections' latest delays
-	// IsNode marks the connections that a node makes for itself, as for health checks and the schema registry.
+	// IsNode marks the connections that a node makes, as for health checks, the schema registry and the console.
 	IsNode bool `json:"is_node"`
 }
 
@@ -148,6 +152,7 @@ func Merge(reports ...Report) Report {
 			topics[t.Topic] = topics[t.Topic].Plus(t.Rates)
 		}
 		merged.Partitions = append(merged.Partitions, r.Partitions...)
+		merged.Histories = append(merged.Histories, r.Histories...)
 		merged.Truncated = merged.Truncated || r.Truncated
 	}
 	merged.Clients = clients.list()
@@ -224,5 +229,5 @@ func (r *Report) RemoveQuietNodes() int {
 
 // Top returns the first n rows of each list.
 func (r *Report) Top(n int) Report {
-	return Report{first(r.Clients, n), first(r.Topics, n), first(r.Partitions, n), r.Truncated}
+	return Report{first(r.Clients, n), first(r.Topics, n), first(r.Partitions, n), r.Truncated, nil}
 }

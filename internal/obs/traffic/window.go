@@ -2,7 +2,8 @@
 //
 // Time is divided into intervals, and only the counts of the last few are kept. Each connection and each
 // partition has its own counts, so counting needs no lookup, no clock and no shared lock. Connections are
-// added up by client only when a Report is asked for, or when they close.
+// added up by client only when a Report is asked for, or when they close. A partition also keeps coarser
+// counts for a History.
 //
 // Memory grows with open connections and hosted partitions, which have their own limits. It does not grow
 // with the number of client ids: see maxDeparted.
@@ -74,6 +75,7 @@ func (r *ring) sum(interval int64) (total Counts) {
 type Window struct {
 	mu     sync.Mutex
 	counts *ring
+	past   *pastCounts // nil while counts is
 }
 
 // Count adds to a partition's Window.
@@ -84,9 +86,11 @@ func (l *Ledger) Count(w *Window, c Counts) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.counts == nil {
-		w.counts = new(ring)
+		w.counts, w.past = new(ring), new(pastCounts)
 	}
-	w.counts.add(l.interval.Load(), c)
+	interval := l.interval.Load()
+	w.counts.add(interval, c)
+	w.past.add(interval, c)
 }
 
 // Rates returns the recent rates of a partition. seconds is the result of Seconds.

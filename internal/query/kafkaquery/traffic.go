@@ -71,10 +71,11 @@ func (c *Cluster) Traffic(ctx context.Context, q traffic.Question) Traffic {
 	return AskTraffic(ctx, brokers, q)
 }
 
-// Rates returns the traffic of one topic and its partitions, or with an empty name that of all topics. The
-// node asks under its own identity, so the user needs only permission to describe the topics.
+// Rates returns the traffic of one topic with its partitions and its history, or with an empty name that of
+// all topics. The node asks under its own identity, so the user needs only permission to describe the topics.
 func (c *Cluster) Rates(ctx context.Context, topic string) Traffic {
-	t := c.pool.node.Traffic(ctx, traffic.Question{Topic: topic, Partitions: topic != ""})
+	isOne := topic != "" && c.lists(acl.Topic, topic)
+	t := c.pool.node.Traffic(ctx, traffic.Question{Topic: topic, Partitions: isOne, History: isOne})
 	isHidden := func(name string) bool { return !c.lists(acl.Topic, name) }
 	t.Topics = slices.DeleteFunc(t.Topics, func(row traffic.Topic) bool { return isHidden(row.Topic) })
 	t.Partitions = slices.DeleteFunc(t.Partitions, func(p traffic.Partition) bool { return isHidden(p.Topic) })
