@@ -170,8 +170,50 @@ func TestDelegationGivesTheSenderNothing(t *testing.T) {
 			t.Errorf("the sender changed a %v with the user's permission: %+v", kind, resp)
 		}
 	}
-	if _, err := callAsSuperUser(new(kmsg.CreateACLsRequest)); !peer.IsDisconnect(err) {
+	checkSenderCannotAdminister(t, c, callAsSuperUser)
+	if _, err := callAsSuperUser(new(kmsg.AlterUserSCRAMCredentialsRequest)); !peer.IsDisconnect(err) {
 		t.Errorf("a request for the controller: %v", err)
+	}
+}
+
+func checkSenderCannotAdminister(t *testing.T, c *clustertest.Cluster, call func(kmsg.Request) (kmsg.Response, error)) {
+	c.CreateTopic("kept", 1, 1)
+	topics, err := c.Admin().ListTopics(t.Context(), "kept")
+	check(t, err)
+	deletion := func(topic kmsg.DeleteTopicsRequestTopic) kmsg.Request {
+		return &kmsg.DeleteTopicsRequest{Topics: []kmsg.DeleteTopicsRequestTopic{topic}}
+	}
+	for _, req := range []kmsg.Request{
+		deletion(kmsg.DeleteTopicsRequestTopic{Topic: new("kept")}),
+		deletion(kmsg.DeleteTopicsRequestTopic{TopicID: topics["kept"].ID}),
+		&kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "kept", Count: 2}}},
+		&kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{{
+			ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: "kept", Principal: "User:bob", Host: "*",
+			ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+			Operation:           kmsg.ACLOperationAll, PermissionType: kmsg.ACLPermissionTypeAllow,
+		}}},
+		&kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{{
+			ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
+			Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
+		}}},
+	} {
+		resp, err := call(req)
+		check(t, err)
+		var got int16
+		want := kerr.TopicAuthorizationFailed
+		switch resp := resp.(type) {
+		case *kmsg.DeleteTopicsResponse:
+			got = resp.Topics[0].ErrorCode
+		case *kmsg.CreatePartitionsResponse:
+			got = resp.Topics[0].ErrorCode
+		case *kmsg.CreateACLsResponse:
+			got, want = resp.Results[0].ErrorCode, kerr.ClusterAuthorizationFailed
+		case *kmsg.DeleteACLsResponse:
+			got, want = resp.Results[0].ErrorCode, kerr.ClusterAuthorizationFailed
+		}
+		if kerr.Code(got) != want {
+			t.Errorf("%T for a super user got %v; want %v", req, kerr.Code(got), want)
+		}
 	}
 }
 

@@ -1,11 +1,14 @@
 package broker
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/controllerapi"
 	"github.com/kalda/kalda/internal/kafka/wire"
 	"github.com/kalda/kalda/internal/security/onbehalf"
@@ -37,6 +40,7 @@ func (b *Broker) admitForwarding(r *wire.Request, req kmsg.Request) bool {
 		return true
 	}
 	sender, allowed := b.permissions(r).Sender(), true
+	denial := kerr.TopicAuthorizationFailed
 	switch req := req.(type) {
 	case *kmsg.CreateTopicsRequest:
 		mayCreateAny := sender.Allows(acl.Create, acl.Cluster, acl.ClusterName)
@@ -48,12 +52,39 @@ func (b *Broker) admitForwarding(r *wire.Request, req kmsg.Request) bool {
 			isTopic := resource.ResourceType == kmsg.ConfigResourceTypeTopic
 			allowed = allowed && isTopic && sender.Authorize(acl.AlterConfigs, acl.Topic, resource.ResourceName)
 		}
+	case *kmsg.CreatePartitionsRequest:
+		for _, t := range req.Topics {
+			allowed = allowed && sender.Authorize(acl.Alter, acl.Topic, t.Topic)
+		}
+	case *kmsg.DeleteTopicsRequest:
+		allowed = b.mayDeleteAll(sender, req)
+	case *kmsg.CreateACLsRequest, *kmsg.DeleteACLsRequest:
+		allowed = sender.Authorize(acl.Alter, acl.Cluster, acl.ClusterName)
+		denial = kerr.ClusterAuthorizationFailed
 	default:
 		allowed = false
 	}
 	if !allowed {
 		const message = "The node that acts for the user may not make this request."
-		r.Reply(controllerapi.Refuse(req, kerr.TopicAuthorizationFailed, message))
+		r.Reply(controllerapi.Refuse(req, denial, message))
 	}
 	return allowed
+}
+
+// mayDeleteAll reports whether a sender may delete every topic of a request. An unknown id cannot be checked.
+func (b *Broker) mayDeleteAll(sender authorizer.Session, req *kmsg.DeleteTopicsRequest) bool {
+	names := slices.Clone(req.TopicNames)
+	for _, t := range req.Topics {
+		byID := b.Image().TopicByID(t.TopicID)
+		switch hasID := t.TopicID != [16]byte{}; {
+		case t.Topic != nil && !hasID:
+			names = append(names, *t.Topic)
+		case t.Topic == nil && byID != nil:
+			names = append(names, byID.Name)
+		default:
+			return false
+		}
+	}
+	isDenied := func(name string) bool { return !sender.Authorize(acl.Delete, acl.Topic, name) }
+	return !slices.ContainsFunc(names, isDenied)
 }

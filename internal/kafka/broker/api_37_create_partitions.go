@@ -17,6 +17,9 @@ import (
 // partition would stop the schema registry, and a mirror with more partitions than its source would have its
 // keys in the wrong ones.
 func (b *Broker) serveCreatePartitions(r *wire.Request, req *kmsg.CreatePartitionsRequest) {
+	if !b.admitForwarding(r, req) {
+		return
+	}
 	var refusals []kmsg.CreatePartitionsResponseTopic
 	req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.CreatePartitionsRequestTopic) bool {
 		refusal := kmsg.CreatePartitionsResponseTopic{Topic: t.Topic}

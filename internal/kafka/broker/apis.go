@@ -306,7 +306,7 @@ func (b *Broker) telemetryAPIs() []wire.API {
 // forward serves a request by sending it to the active controller and relaying the response.
 func (b *Broker) forward(r *wire.Request) {
 	req := kmsg.RequestForKey(r.Key)
-	if !r.Decode(req) {
+	if !r.Decode(req) || !b.admitForwarding(r, req) {
 		return
 	}
 	b.cfg.Forward.Forward(req, authorizer.OriginOf(r), r.Reply)

@@ -50,6 +50,9 @@ func (b *Broker) refuseSchemasChange(r *wire.Request) (code int16, message *stri
 
 // serveDeleteTopics forwards the request, but without the topic that this broker's schema registry uses.
 func (b *Broker) serveDeleteTopics(r *wire.Request, req *kmsg.DeleteTopicsRequest) {
+	if !b.admitForwarding(r, req) {
+		return
+	}
 	var refusal *kmsg.DeleteTopicsResponseTopic
 	if topic := b.schemasInUse(); topic != nil {
 		refuse := func(t kmsg.DeleteTopicsRequestTopic) bool {

@@ -47,7 +47,8 @@ func isDelegable(key int16) bool {
 		kmsg.ListGroups, kmsg.OffsetFetch, kmsg.DescribeShareGroupOffsets,
 		kmsg.DescribeGroups, kmsg.ConsumerGroupDescribe, kmsg.ShareGroupDescribe, kmsg.StreamsGroupDescribe,
 		kmsg.Produce, kmsg.OffsetCommit, kmsg.AlterShareGroupOffsets,
-		kmsg.CreateTopics, kmsg.IncrementalAlterConfigs:
+		kmsg.CreateTopics, kmsg.CreatePartitions, kmsg.DeleteTopics, kmsg.IncrementalAlterConfigs,
+		kmsg.CreateACLs, kmsg.DeleteACLs:
 		return true
 	}
 	return false
