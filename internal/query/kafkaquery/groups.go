@@ -15,6 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/record"
 )
 
 // The types of groups.
@@ -110,6 +111,17 @@ func (c *Cluster) GroupsOf(ctx context.Context, wanted func(meta.NodeID) bool) (
 	slices.SortFunc(groups, func(a, b *Group) int { return strings.Compare(a.Name, b.Name) })
 	// While a group moves, two coordinators may list it.
 	return slices.CompactFunc(groups, func(a, b *Group) bool { return a.Name == b.Name }), err
+}
+
+// GroupByName returns a group of a known type without asking any broker. So its state is empty, and it may no
+// longer exist.
+func (c *Cluster) GroupByName(name, groupType string) *Group {
+	g := &Group{Name: name, Type: groupType, Coordinator: meta.NoNode, OffsetCount: Unknown}
+	if offsets := c.Image().Topic(meta.OffsetsTopic); offsets != nil && len(offsets.Partitions) > 0 {
+		index := record.Coordinator(name, int32(len(offsets.Partitions)))
+		g.Coordinator = c.leaderOf(Partition{meta.OffsetsTopic, index})
+	}
+	return g
 }
 
 func offsetCountIn(tags *kmsg.Tags) int {
