@@ -114,6 +114,7 @@ var intendedDifferences = map[string]string{
 	"broker_1.txt kalda.balancer.throttle.bytes.per.second": "ours",
 
 	"broker_1.txt kalda.console.actions":                                 "ours",
+	"broker_1.txt kalda.console.anonymous.admin.enable":                  "ours",
 	"broker_1.txt kalda.console.schema.registry.password":                "ours",
 	"broker_1.txt kalda.console.schema.registry.ssl.keystore.location":   "ours",
 	"broker_1.txt kalda.console.schema.registry.ssl.keystore.password":   "ours",

@@ -43,7 +43,13 @@ var kaldaKeys = []Key{
 	{
 		Name: "kalda.console.actions", Type: Str, Default: "none", Valid: "one:none,loopback,all",
 		Doc: "Which clients of the web console may produce records, reset offsets, create topics and change their settings, subject to their ACLs. " +
+			"Those who have logged in may also add partitions, delete topics and change users' rights. " +
 			"With loopback, only clients on this machine that address the console as localhost may.",
+	},
+	{
+		Name: "kalda.console.anonymous.admin.enable", Type: Boolean, Default: "false",
+		Doc: "Whether the clients that kalda.console.actions admits may add partitions, delete topics and change users' rights without a login. " +
+			"The ACLs of User:ANONYMOUS apply to them.",
 	},
 	{
 		Name: "kalda.console.contents", Type: Str, Default: "none", Valid: "one:none,loopback,all",

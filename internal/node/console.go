@@ -15,12 +15,14 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/quota"
+	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/query/kafkaquery"
 	"github.com/kalda/kalda/internal/query/stopquery"
 	"github.com/kalda/kalda/internal/query/zkquery"
 	"github.com/kalda/kalda/internal/transport"
 	"github.com/kalda/kalda/internal/web"
 	"github.com/kalda/kalda/internal/web/actions"
+	"github.com/kalda/kalda/internal/web/laghistory"
 	"github.com/kalda/kalda/internal/web/pages"
 )
 
@@ -92,6 +94,11 @@ func (n *Node) startConsole(zooKeeper func() zkquery.Source) error {
 		kafka.Actions, err = actions.NewGuard(actors, n.cfg.List(setting.KaldaConsoleOrigins), cfg.Log)
 		if err != nil {
 			return err
+		}
+		kafka.Actions.AnonymousAdmin = n.cfg.Bool(setting.KaldaConsoleAnonymousAdminEnable)
+		kafka.Lag = laghistory.New(n.running, laghistory.FromCluster(kafka.AsNode()))
+		if n.cfg.HasAuthorizer() {
+			kafka.Policy = new(authorizer.PolicyOf(n.cfg))
 		}
 		if kafka.Schemas, err = n.consoleSchemas(); err != nil {
 			return err

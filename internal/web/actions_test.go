@@ -204,13 +204,13 @@ func TestCreateAndConfigureATopic(t *testing.T) {
 	v.form("/new-topic").submit(`^400 .* already exists`, "name=t")
 	v.expect("/topics/t/settings", "retention.bytes -1")
 	first, second := v.form("/topics/t/settings"), v.form("/topics/t/settings")
-	first.submit(`Changed 2 settings.* max.message.bytes 5555 this topic`, "set.max.message.bytes=5555", "set.segment.ms=")
+	first.submit(`Changed 2 settings.* max.message.bytes about 5.4 KiB 5555 this topic`, "set.max.message.bytes=5555", "set.segment.ms=")
 	page := second.submit(`^409 .* delete records .* from -1 to 9000`, "set.retention.ms=9000")
 	consent := "consent=" + firstMatch(t, `name="consent" value="([^"]*)"`, page)
 	second.submit(`^409 .* from -1 to 9:`, "set.retention.ms=9", consent)
-	v.expect("/topics/t", "retention.ms -1 this topic")
+	v.expect("/topics/t", "retention.ms unlimited -1 this topic")
 	second.submit(`Changed 1 setting`, "set.retention.ms=9000", consent)
-	v.expect("/topics/t", "max.message.bytes 5555 this topic retention.ms 9000 this topic", "777777")
+	v.expect("/topics/t", "5555 this topic retention.ms 9 seconds 9000 this topic", "777777")
 	expectLogged(c, c.Nodes[0], `action done.* action=change-settings target=t .*retention.ms=9000`)
 }
 

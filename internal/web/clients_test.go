@@ -22,15 +22,29 @@ func TestClientsPageLeavesOutQuietNodes(t *testing.T) {
 	v.expect("/clients", `broker-gateway .* are not listed`, "own-connection")
 }
 
-func TestUsersPageMarksOnlyAVisitingSuperUser(t *testing.T) {
+func TestClientsPageLeavesOutItsOwnConnections(t *testing.T) {
 	c := startWithACLs(t, clustertest.Config{Controllers: 1, Brokers: 1})
 	grant(t, c, kadm.NewACLs().Clusters(), "alice", "*", kadm.OpDescribe)
+	alice := visit(t, c.Node(2)).as("alice", "a")
+	alice.expect("/clients?all=1", `alice kalda-console`)
+	alice.expect("/clients", `^200 .* Show them`, "alice kalda-console")
+}
+
+func TestUsersPageNamesSuperUsersOnlyToAdministrators(t *testing.T) {
+	c := startWithACLs(t, clustertest.Config{Controllers: 1, Brokers: 1})
+	grant(t, c, kadm.NewACLs().Clusters(), "alice", "*", kadm.OpDescribe)
+	grant(t, c, kadm.NewACLs().Clusters(), "bob", "*", kadm.OpAlter)
 	_, err := c.Admin().AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{
 		{User: "carol", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "c"},
 		{User: "node", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "n"},
 	})
 	check(t, err)
 	v := visit(t, c.Node(2))
-	v.as("node", "n").expect("/users", `carol SCRAM-SHA-256 none Show .* node SCRAM-SHA-256 none needed: a super user`)
-	v.as("alice", "a").expect("/users", `node SCRAM-SHA-256 none Show`, "a super user")
+	for _, administrator := range []visitor{v.as("node", "n"), v.as("bob", "b")} {
+		administrator.expect("/users", `carol SCRAM-SHA-256 none Show .* node SCRAM-SHA-256 everything, as a super user Show`)
+		administrator.expect("/acls", `super users of node 2 may do everything: .*node `)
+	}
+	const either = `SCRAM-SHA-256 not in any ACL; may be in super.users Show`
+	v.as("alice", "a").expect("/users", `carol `+either+` .* node `+either, "super user")
+	v.as("alice", "a").expect("/acls", `^200`, "super user")
 }

@@ -154,7 +154,7 @@ func TestControllerShowsTheCluster(t *testing.T) {
 		"/":                                   `Healthy .* 2 up .* 3 up .* 2 observers .* 1 leader`,
 		"/topics":                             ` t in sync 1 2 2 of 2 2 \d+ B`,
 		"/topics?unhealthy=1":                 `No topics`,
-		"/topics/t":                           `\.\. Empty classic 0 1 1 .* min.insync.replicas 2`,
+		"/topics/t":                           `min.insync.replicas 2 .* \.\. Empty classic 0 1 1 `,
 		"/topics/wide?page=-1":                `1–50 of 51 Next`,
 		"/topics/wide?page=99999999999999999": `Bytes out 50 in sync .* 51–51 of 51 Previous`,
 		"/group?name=..":                      ` t 0 1 2 1 `,

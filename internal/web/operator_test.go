@@ -58,7 +58,7 @@ func TestBrokersSettingsAndMoves(t *testing.T) {
 			v.expect("/brokers/2", `Leaders 1 Replicas 1 .* online 1 \d+ B .* t 0 leader .* log.segment.bytes 7654321 broker's file`,
 				"log.retention.hours")
 			v.expect("/brokers/9", `^404`)
-			v.expect("/topics/t", `retention.ms 987654321 this topic.* segment.bytes 7654321 broker's file.* cleanup.policy delete default`)
+			v.expect("/topics/t", `retention.ms about 11.4 days 987654321 this topic.* segment.bytes about 7.3 MiB 7654321 broker's file.* cleanup.policy delete default`)
 			v.expect("/moves", `No partition is being reassigned`)
 			v.expect("/acls", `No ACLs`)
 
@@ -76,7 +76,7 @@ func TestBrokersSettingsAndMoves(t *testing.T) {
 			})
 			v.expect("/moves", `1 partition, – left .* t 0 2 3 – – – `)
 			v.expect("/brokers/2", `Broker 2 down .* t 0 offline`)
-			v.expect("/topics/t", `settings: .* retention.ms 987654321 this topic`, "cleanup.policy")
+			v.expect("/topics/t", `settings: .* retention.ms about 11.4 days 987654321 this topic`, "cleanup.policy")
 			c.Node(2).Start()
 			v.expect("/moves", `No partition is being reassigned`)
 		})

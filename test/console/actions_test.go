@@ -167,6 +167,7 @@ func checkSchemaPages(b *browser) {
 	b.inspect("schema-markup")
 	b.click("Schemas")
 	b.click("orders-value")
+	b.await("#compatibility", "^BACKWARD$")
 	b.click("Compare with version 1")
 	b.await("#outcome", "6 lines added, 0 removed")
 	b.await("#schema", regexp.QuoteMeta(fmt.Sprintf(`"doc": %q`, markup)))
@@ -197,6 +198,6 @@ func checkTopicForms(b *browser, node server) {
 	b.inspect("settings-warning")
 	b.choose("input[name=consent]")
 	b.press("#submit")
-	b.expect("#settings", "retention.ms 60000 this topic")
+	b.expect("#settings", "retention.ms 1 minute 60000 this topic")
 	b.inspect("settings-saved")
 }

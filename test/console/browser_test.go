@@ -72,7 +72,16 @@ func TestBrowser_Kafka(t *testing.T) {
 	first := fillOrders(t, client)
 	keepBusy(t, nodes[0])
 	b := startBrowser(t)
+	b.open(nodes[0].url + "/group?name=search-indexer")
+	b.expect("#graphs", `^Lag, records \d`)
 	time.Sleep(*warmUp)
+	b.open(nodes[0].url + "/group?name=search-indexer")
+	b.inspectWideAndNarrow("group-graphs")
+	for _, n := range nodes {
+		b.open(n.url + "/topics/page-views")
+		b.expect("#graphs", `^Records in [1-9].* Bytes out [1-9].* broker 1 broker 2 broker 3$`)
+	}
+	b.inspectWideAndNarrow("topic-graphs")
 
 	for _, n := range nodes {
 		b.open(n.url)

@@ -127,16 +127,18 @@ func browseAsAdmin(b *browser, node server) {
 	b.emulate(360, "dark")
 	b.inspect("clients-phone")
 	b.emulate(1280, "light")
-	b.click("Users")
+	b.click("Access")
 	b.expect("#users tbody", `^payroll SCRAM-SHA-512 all group payroll\* all topic payroll\* .* shop SCRAM-SHA-512 `)
 	b.inspect("users")
 	b.click("Show clients")
 	b.expect("h1", `^Clients of payroll 2$`)
+	b.click("Access")
 	b.click("Quotas")
 	b.expect("#quotas tbody", `^payroll default producer_byte_rate 1 KiB/s shop default producer_byte_rate 1 MiB/s$`)
 	b.inspect("quotas")
 	b.click("Who is throttled?")
 	b.expect("#clients tbody", `^payroll payroll-app `)
+	b.click("Cluster")
 	b.click("Transactions")
 	b.expect("#transactions tbody", `^shop-checkout Ongoing .* 15 min (\w+-events 1 partition ){2}.* payroll-run Ongoing `)
 	b.inspect("transactions")
@@ -178,6 +180,7 @@ var (
 func crawlAsTeam(t *testing.T, node server) {
 	root := strings.Replace(node.url, "//", "//shop:"+password+"@", 1) + "/"
 	forbidden := []string{"clients", "clients?user=shop", "users", "quotas", "acls", "brokers", "brokers/1", "moves"}
+	forbidden = append(forbidden, "user/rights?name=shop")
 	queue := append([]string{"", "health/can-stop", "topics/__consumer_offsets/records"}, forbidden...)
 	visited := map[string]bool{}
 	for ; len(queue) > 0; queue = queue[1:] {
@@ -198,7 +201,10 @@ func crawlAsTeam(t *testing.T, node server) {
 			queue = append(queue, html.UnescapeString(link[1]))
 		}
 	}
-	for _, path := range []string{"metrics", "transactions", "group?name=shop-readers", "topics/shop-events/records"} {
+	for _, path := range []string{
+		"metrics", "transactions", "group?name=shop-readers", "topics/shop-events/records",
+		"topics/shop-events/partitions", "topics/shop-events/delete",
+	} {
 		if !visited[path] {
 			t.Errorf("no link leads to /%s", path)
 		}

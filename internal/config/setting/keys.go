@@ -13,6 +13,7 @@ var (
 	FollowerFetchLastTieredOffsetEnable         = Bool{"follower.fetch.last.tiered.offset.enable"}
 	KaldaAuditEnable                            = Bool{"kalda.audit.enable"}
 	KaldaBalancerEnable                         = Bool{"kalda.balancer.enable"}
+	KaldaConsoleAnonymousAdminEnable            = Bool{"kalda.console.anonymous.admin.enable"}
 	KaldaConsoleEnable                          = Bool{"kalda.console.enable"}
 	KaldaFastFailoverEnable                     = Bool{"kalda.fast.failover.enable"}
 	KaldaHTTPAnonymousEnable                    = Bool{"kalda.http.anonymous.enable"}

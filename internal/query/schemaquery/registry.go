@@ -113,6 +113,16 @@ func (r *Registry) Versions(ctx context.Context, subject string) ([]int32, error
 	return versions, err
 }
 
+// Compatibility returns the level that applies to a subject: its own, or else the registry's.
+func (r *Registry) Compatibility(ctx context.Context, subject string) (string, error) {
+	if r.hides(subject) {
+		return "", errDenied
+	}
+	return call(ctx, r, func(ctx context.Context) (string, error) {
+		return r.client.Compatibility(ctx, subject)
+	})
+}
+
 // VersionsOf returns the versions that have an id, in the context where ByID finds it.
 func (r *Registry) VersionsOf(ctx context.Context, id int32, subject string) ([]client.Reference, error) {
 	versions, err := call(ctx, r, func(ctx context.Context) ([]client.Reference, error) {

@@ -1,5 +1,6 @@
 // Package actions holds all that the web console can change: it produces and resends records, resets a
-// group's offsets, creates topics and changes their settings. Package pages has the forms.
+// group's offsets, creates, changes and deletes topics, and changes users' rights. Package pages has the
+// forms.
 //
 // Each change is an ordinary Kafka request in the user's name, which the broker or the controller authorizes.
 // A Guard decides which HTTP requests may act at all, runs each submitted form once, and logs the result.
@@ -13,6 +14,7 @@ import (
 
 	"github.com/kalda/kalda/internal/access"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/peer"
 	"github.com/kalda/kalda/internal/query/kafkaquery"
 )
 
@@ -30,6 +32,14 @@ func invalid(format string, args ...any) error {
 
 func conflict(format string, args ...any) error {
 	return &access.Refusal{Status: http.StatusConflict, Reason: fmt.Sprintf(format, args...)}
+}
+
+// explainOldBroker adds the likely cause to the error of a write that older brokers do not take for a user.
+func explainOldBroker(err error) error {
+	if errors.Is(err, kafkaquery.ErrUncertain) && peer.IsDisconnect(err) {
+		return fmt.Errorf("%w (a broker before Kalda 0.6.0 closes the connection at this request)", err)
+	}
+	return err
 }
 
 // resultOf turns a broker's answer into nil, an ErrUncertain, or a Refusal that is joined with its code.

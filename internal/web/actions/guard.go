@@ -16,6 +16,8 @@ import (
 
 // Guard stands before all actions of one console. It is safe for concurrent use.
 type Guard struct {
+	AnonymousAdmin bool // the value of kalda.console.anonymous.admin.enable; set before the first use
+
 	audience        access.Audience
 	origins         []string
 	log, limitedLog *slog.Logger

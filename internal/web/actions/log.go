@@ -12,7 +12,7 @@ import (
 // Attempt is a submitted form and what came of it.
 type Attempt struct {
 	Action string
-	Target string       // the topic or the group
+	Target string       // the topic, the group or the user
 	User   *access.User // nil without a valid login
 	Outcome
 	Err error

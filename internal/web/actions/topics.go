@@ -42,13 +42,7 @@ func CreateTopic(
 	}
 	req := &kmsg.CreateTopicsRequest{TimeoutMillis: brokerTimeoutMs}
 	req.Topics = append(req.Topics, topic)
-	var resp kmsg.Response
-	var err error
-	if controller != nil {
-		resp, err = c.Write(ctx, controller(), req)
-	} else {
-		resp, err = c.WriteToAny(ctx, req)
-	}
+	resp, err := writeToController(ctx, c, controller, req)
 	if err != nil {
 		return err
 	}
@@ -82,4 +76,53 @@ func ChangeSettings(ctx context.Context, c *kafkaquery.Cluster, topic string, ch
 		return errNoAnswer
 	}
 	return resultOf(answers[0].ErrorCode, answers[0].ErrorMessage)
+}
+
+// AddPartitions raises the number of a topic's partitions to total. controller is as for CreateTopic.
+func AddPartitions(
+	ctx context.Context, c *kafkaquery.Cluster, controller func() meta.NodeID, topic string, total int32,
+) error {
+	req := &kmsg.CreatePartitionsRequest{TimeoutMillis: brokerTimeoutMs}
+	req.Topics = append(req.Topics, kmsg.CreatePartitionsRequestTopic{Topic: topic, Count: total})
+	resp, err := writeToController(ctx, c, controller, req)
+	if err != nil {
+		return explainOldBroker(err)
+	}
+	answers := resp.(*kmsg.CreatePartitionsResponse).Topics
+	if len(answers) != 1 {
+		return errNoAnswer
+	}
+	return resultOf(answers[0].ErrorCode, answers[0].ErrorMessage)
+}
+
+// DeleteTopic deletes a topic by its id, so that a newer one with the same name is safe. In ZooKeeper mode,
+// where a topic may lack an id, it uses the name. controller is as for CreateTopic.
+func DeleteTopic(
+	ctx context.Context, c *kafkaquery.Cluster, controller func() meta.NodeID, t *meta.Topic,
+) error {
+	target := kmsg.DeleteTopicsRequestTopic{TopicID: t.ID}
+	if controller != nil {
+		target = kmsg.DeleteTopicsRequestTopic{Topic: &t.Name}
+	}
+	req := &kmsg.DeleteTopicsRequest{TimeoutMillis: brokerTimeoutMs}
+	req.Topics = append(req.Topics, target)
+	resp, err := writeToController(ctx, c, controller, req)
+	if err != nil {
+		return explainOldBroker(err)
+	}
+	answers := resp.(*kmsg.DeleteTopicsResponse).Topics
+	if len(answers) != 1 {
+		return errNoAnswer
+	}
+	return resultOf(answers[0].ErrorCode, answers[0].ErrorMessage)
+}
+
+// writeToController lets any broker forward a request, unless controller names the broker that must get it.
+func writeToController(
+	ctx context.Context, c *kafkaquery.Cluster, controller func() meta.NodeID, req kmsg.Request,
+) (kmsg.Response, error) {
+	if controller != nil {
+		return c.Write(ctx, controller(), req)
+	}
+	return c.WriteToAny(ctx, req)
 }

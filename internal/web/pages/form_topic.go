@@ -8,11 +8,11 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/web/actions"
 )
 
@@ -40,21 +40,11 @@ func createTopic(ctx context.Context, r *request) (o actions.Outcome, err error)
 	}
 	o.Message, o.Next = "The topic "+name+" is created.", "topics"
 	o.Details = []any{"partitions", partitions, "replication", factor, "settings", fmt.Sprint(t.Settings)}
-	if r.User.SeesTopic(name) && r.awaitTopic(name) {
+	exists := func(img *meta.Image) bool { return img.Topic(name) != nil }
+	if r.User.SeesTopic(name) && r.awaitImage(exists) {
 		o.Next += "/" + name
 	}
 	return o, nil
-}
-
-// awaitTopic reports whether this node learns of a new topic within a second.
-func (r *request) awaitTopic(name string) bool {
-	for range 20 {
-		if r.cluster.Image().Topic(name) != nil {
-			return true
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
-	return false
 }
 
 // The form has two fields for each key: the topic's own value, and what that was when the form was first

@@ -38,6 +38,7 @@ func templateFuncs() template.FuncMap {
 		"rate":     countScale.perSecond,
 		"byteRate": byteScale.perSecond,
 		"message":  message,
+		"readable": readableSetting,
 		"plural":   plural,
 		"sentence": sentence,
 		"advice":   layOutAdvice,

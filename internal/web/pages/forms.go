@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/kalda/kalda/internal/access"
 	"github.com/kalda/kalda/internal/core/acl"
@@ -37,6 +38,11 @@ func (c *console) handleForms(mux *http.ServeMux) {
 		{"/topics/{topic}/settings", "Topics", "change-settings", settingsForm, changeSettings},
 		{"/new-topic", "Topics", "create-topic", newTopicForm, createTopic},
 		{"/group/reset", "Groups", "reset-offsets", resetForm, resetOffsets},
+		administrative(form{
+			"/topics/{topic}/partitions", "Topics", "add-partitions", partitionsForm, addPartitions,
+		}),
+		administrative(form{"/topics/{topic}/delete", "Topics", "delete-topic", deletionForm, deleteTopic}),
+		administrative(form{"/user/rights", "Users", "change-rights", rightsForm, changeRights}),
 	} {
 		r := route{section: f.section, template: f.action, action: f.action}
 		r.build, r.slots, r.timeout = f.get, c.rendering, pageTimeout
@@ -44,6 +50,24 @@ func (c *console) handleForms(mux *http.ServeMux) {
 		r.build, r.slots, r.timeout = f.post, c.acting, actions.Timeout+pageTimeout
 		mux.Handle("POST "+f.path, c.serve(r))
 	}
+}
+
+// administrative returns the form for only those users whom Guard.CheckAdministrator admits.
+func administrative(f form) form {
+	show, submit := f.show, f.submit
+	f.show = func(ctx context.Context, r *request) (any, error) {
+		if err := r.Kafka.Actions.CheckAdministrator(r.User); err != nil {
+			return nil, err
+		}
+		return show(ctx, r)
+	}
+	f.submit = func(ctx context.Context, r *request) (actions.Outcome, error) {
+		if err := r.Kafka.Actions.CheckAdministrator(r.User); err != nil {
+			return actions.Outcome{}, err
+		}
+		return submit(ctx, r)
+	}
+	return f
 }
 
 func (f form) get(ctx context.Context, r *request) (any, error) {
@@ -103,6 +127,17 @@ func (r *request) redirect(o actions.Outcome) {
 	r.response.WriteHeader(http.StatusSeeOther)
 }
 
+// awaitImage reports whether this node's metadata shows a change within a second.
+func (r *request) awaitImage(hasChanged func(*meta.Image) bool) bool {
+	for range 20 {
+		if hasChanged(r.cluster.Image()) {
+			return true
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+	return false
+}
+
 // logAttempt logs a submitted form. refusal is the error, if any, that kept it from reaching its action.
 func (r *request) logAttempt(refusal error) {
 	a := *r.attempt
@@ -151,7 +186,8 @@ func (*request) Nonce() string { return rand.Text() }
 
 // Done returns the message of the action that has led to this page, or "".
 func (r *request) Done() string {
-	if r.User == nil || r.Kafka == nil || !r.Query.Has(receiptParameter) {
+	// A form that is sent again keeps the address with the earlier receipt.
+	if r.User == nil || r.Kafka == nil || r.attempt != nil || !r.Query.Has(receiptParameter) {
 		return ""
 	}
 	return r.Kafka.Actions.Message(r.Query.Get(receiptParameter))
@@ -159,6 +195,10 @@ func (r *request) Done() string {
 
 // OffersActions reports whether this client gets links to forms.
 func (r *request) OffersActions() bool { return r.Kafka.Actions.CheckOffered(r.http) == nil }
+
+func (r *request) offersAdministration() bool {
+	return r.OffersActions() && r.Kafka.Actions.CheckAdministrator(r.User) == nil
+}
 
 // MayProduce reports whether to offer the form for a new record.
 func (r *request) MayProduce(topic string) bool {

@@ -139,6 +139,7 @@ func groupsPage(ctx context.Context, r *request) (any, error) {
 
 type groupDetail struct {
 	Group              groupRow
+	Charts             chartGroup
 	Offsets            []kafkaquery.Offset
 	Owners             map[kafkaquery.Partition]string // client ids
 	Members            []kafkaquery.Member
@@ -184,6 +185,7 @@ func groupPage(ctx context.Context, r *request) (any, error) {
 	r.warn(r.cluster.LoadLag(ctx, groups, kafkaquery.AllTopics))
 	r.warn(r.cluster.LoadAges(ctx, groups))
 	d := &groupDetail{Group: newGroupRow(g), Owners: map[kafkaquery.Partition]string{}}
+	d.Charts = r.groupCharts(g)
 	for _, m := range d.Group.Members {
 		for _, p := range m.Assigned {
 			d.Owners[p] = cmp.Or(m.ClientID, m.ID)

@@ -72,6 +72,7 @@ func overviewPage(ctx context.Context, r *request) (any, error) {
 	groups := survey.byLag(ctx)
 	o.Groups, o.Lagging.Groups = len(groups), groups[:min(len(groups), overviewGroups)]
 	survey.addAges(ctx, o.Lagging.Groups)
+	r.watchLagging(o.Lagging.Groups)
 	wg.Wait()
 	if len(groups) == 0 && len(r.Warnings) > 0 {
 		o.Groups = kafkaquery.Unknown

@@ -31,6 +31,7 @@ import (
 	"github.com/kalda/kalda/internal/query/schemaquery"
 	"github.com/kalda/kalda/internal/query/zkquery"
 	"github.com/kalda/kalda/internal/web/actions"
+	"github.com/kalda/kalda/internal/web/laghistory"
 )
 
 //go:embed templates static
@@ -70,6 +71,8 @@ type Kafka struct {
 	Controller func() meta.NodeID
 	Actions    *actions.Guard
 	Schemas    *schemaquery.Source // nil without a schema registry
+	Lag        *laghistory.Recorder
+	Policy     *acl.Policy // nil if this node has no authorizer
 }
 
 type console struct {

@@ -20,6 +20,7 @@ type rateTable struct {
 	partitions  map[int32]traffic.Rates
 	answered    map[meta.NodeID]bool
 	truncated   bool
+	histories   []traffic.History
 	unsupported []meta.NodeID // the brokers whose software reports no rates
 }
 
@@ -28,7 +29,7 @@ func loadRates(ctx context.Context, r *request, topic string) *rateTable {
 	answer := r.cluster.Rates(ctx, topic)
 	table := &rateTable{
 		topics: map[string]traffic.Rates{}, partitions: map[int32]traffic.Rates{},
-		answered: map[meta.NodeID]bool{}, truncated: answer.Truncated,
+		answered: map[meta.NodeID]bool{}, truncated: answer.Truncated, histories: answer.Histories,
 	}
 	for _, t := range answer.Topics {
 		table.topics[t.Topic] = t.Rates

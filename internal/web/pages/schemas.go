@@ -83,6 +83,8 @@ type schemaDetail struct {
 	Previous int32   // 0 for the first version
 	Base     int32   // the version that it is compared with, or 0
 	Lines    []sourceLine
+
+	Compatibility string // the subject's level, or empty if that is unknown
 }
 
 // Count returns the number of lines with a change.
@@ -112,6 +114,10 @@ func schemaPage(ctx context.Context, r *request) (_ any, err error) {
 	r.Title = d.Subject
 	d.Versions, err = r.schemas.Versions(ctx, d.Subject)
 	r.warn(err)
+	d.Compatibility, err = r.schemas.Compatibility(ctx, d.Subject)
+	if err != nil {
+		r.warn(fmt.Errorf("compatibility level: %w", err))
+	}
 	if i := slices.Index(d.Versions, d.Version); i > 0 {
 		d.Previous = d.Versions[i-1]
 	}

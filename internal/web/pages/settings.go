@@ -53,6 +53,18 @@ func settingRows(settings []kafkaquery.Setting) (rows []settingRow) {
 	return rows
 }
 
+// splitSettings separates a topic's own settings from those that it inherits.
+func splitSettings(rows []settingRow) (own, inherited []settingRow) {
+	for _, row := range rows {
+		if row.source == kmsg.ConfigSourceDynamicTopicConfig {
+			own = append(own, row)
+		} else {
+			inherited = append(inherited, row)
+		}
+	}
+	return own, inherited
+}
+
 // topicSettings returns a topic's effective settings or, if no leader answers, only its overrides. Those
 // pass through the broker's rules for sensitive values.
 func topicSettings(ctx context.Context, r *request, t *meta.Topic) []settingRow {

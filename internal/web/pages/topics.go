@@ -5,7 +5,6 @@ import (
 	"context"
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/acl"
@@ -36,7 +35,7 @@ func (t *topicRow) isUnhealthy() bool {
 }
 
 func newTopicRow(t *meta.Topic, states []partitionState) topicRow {
-	row := topicRow{Topic: t, Internal: strings.HasPrefix(t.Name, "__")}
+	row := topicRow{Topic: t, Internal: isInternal(t.Name)}
 	for i, p := range t.Partitions {
 		row.Factor = max(row.Factor, len(p.Replicas)-len(p.Adding))
 		row.InSync, row.Replicas = row.InSync+len(p.ISR), row.Replicas+len(p.Replicas)
@@ -162,12 +161,14 @@ func (t *topicRow) addTotals(logs map[kafkaquery.Partition]logExtent) {
 
 type topicDetail struct {
 	Topic      topicRow
-	Settings   []settingRow
+	Charts     chartGroup
 	Partitions []partitionRow
 	Pager      pager
 	Groups     *groupList
 	Tiered     bool
 	RemoteSize int64 // of all partitions; it may be unknown
+
+	OwnSettings, InheritedSettings []settingRow // both empty if the user may not see them
 
 	BrokersWithoutRates []meta.NodeID
 }
@@ -221,9 +222,10 @@ func topicPage(ctx context.Context, r *request) (any, error) {
 	d := &topicDetail{Topic: newTopicRow(t, states)}
 	d.Topic.addTotals(logs)
 	d.Topic.Mirror = loadMirrors(ctx, r, t)[t.Name]
-	d.Settings = topicSettings(ctx, r, t)
+	d.OwnSettings, d.InheritedSettings = splitSettings(topicSettings(ctx, r, t))
 	rates := loadRates(ctx, r, t.Name)
 	d.Topic.Rates, d.BrokersWithoutRates = rates.ofTopic(t), rates.unsupported
+	d.Charts = topicCharts(t, rates.histories)
 	rows := make([]partitionRow, len(partitions))
 	for i, p := range partitions {
 		rows[i] = partitionRow{
@@ -238,11 +240,15 @@ func topicPage(ctx context.Context, r *request) (any, error) {
 	slices.SortStableFunc(rows, func(a, b partitionRow) int { return cmp.Compare(b.State, a.State) })
 	partitionColumns.sort(r, rows)
 	d.Partitions, d.Pager = paginate(r, "page", rows)
+	d.Groups = readersOf(ctx, r, t)
+	return d, nil
+}
 
+// readersOf lists the groups that read a topic.
+func readersOf(ctx context.Context, r *request, t *meta.Topic) *groupList {
 	survey := newGroupSurvey(r, t.Name)
 	groups := slices.DeleteFunc(survey.byLag(ctx), func(g groupRow) bool { return g.Partitions == 0 })
-	d.Groups = survey.list(ctx, "groups", groups)
-	return d, nil
+	return survey.list(ctx, "groups", groups)
 }
 
 // addTiers fills in the rows of a tiered topic's partitions, and returns its remote size.
