@@ -152,22 +152,22 @@ func (r *Recorder) sampleAll() bool {
 }
 
 // add appends a result of a Source.
-func (h *History) add(lag map[string]Sample) {
-	for topic, samples := range h.Topics {
+func (w *watch) add(lag map[string]Sample) {
+	for topic, samples := range w.Topics {
 		_, isRead := lag[topic]
 		if lag != nil && !isRead && !slices.ContainsFunc(samples, hasLag) {
-			delete(h.Topics, topic)
+			delete(w.Topics, topic)
 		}
 	}
 	for _, topic := range slices.Sorted(maps.Keys(lag)) {
-		if _, isKept := h.Topics[topic]; !isKept && len(h.Topics) < MaxTopics {
-			h.Topics[topic] = append(make([]Sample, 0, MaxSamples), h.Unread...)
+		if _, isKept := w.Topics[topic]; !isKept && len(w.Topics) < MaxTopics {
+			w.Topics[topic] = append(make([]Sample, 0, MaxSamples), w.Unread...)
 		}
 	}
-	for topic, samples := range h.Topics {
-		h.Topics[topic] = push(samples, In(lag, topic))
+	for topic, samples := range w.Topics {
+		w.Topics[topic] = push(samples, In(lag, topic))
 	}
-	h.Unread = push(h.Unread, In(lag, ""))
+	w.Unread = push(w.Unread, In(lag, ""))
 }
 
 // In returns one topic's share of a result of a Source.

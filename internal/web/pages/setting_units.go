@@ -24,11 +24,17 @@ type unit struct {
 // These begin with the largest unit.
 var (
 	timeUnits = []unit{
-		{86_400_000, "day", "days"}, {3_600_000, "hour", "hours"}, {60_000, "minute", "minutes"},
-		{1000, "second", "seconds"}, {1, "ms", "ms"},
+		{86_400_000, "day", "days"},
+		{3_600_000, "hour", "hours"},
+		{60_000, "minute", "minutes"},
+		{1000, "second", "seconds"},
+		{1, "ms", "ms"},
 	}
 	sizeUnits = []unit{
-		{1 << 40, "TiB", "TiB"}, {1 << 30, "GiB", "GiB"}, {1 << 20, "MiB", "MiB"}, {1 << 10, "KiB", "KiB"},
+		{1 << 40, "TiB", "TiB"},
+		{1 << 30, "GiB", "GiB"},
+		{1 << 20, "MiB", "MiB"},
+		{1 << 10, "KiB", "KiB"},
 		{1, "byte", "bytes"},
 	}
 )
