@@ -138,13 +138,19 @@ func (s *Server) DescribeBroker(dyn Dynamic, names ...string) []Entry {
 func (s *Server) brokerEntry(scope Scope, name string, dyn Dynamic) Entry {
 	k := s.keyOrUnknown(name)
 	plain := s.unprefixedKey(name)
+	if k.Mode == Additive {
+		dyn.Broker = nil
+		if s.showsFilesRule(k, dyn.Default[name]) {
+			dyn.Default = nil
+		}
+	}
 	e := Entry{Key: k, Source: SourceDefault, Synonyms: s.origins(name, dyn)}
 	if plain == nil && k.Type != 0 {
 		renamed := *k // The name has a listener prefix.
 		renamed.Name, renamed.Doc = name, ""
 		e.Key = &renamed
 	}
-	e.ReadOnly = plain == nil || plain.Mode == ReadOnly
+	e.ReadOnly = plain == nil || plain.Mode == ReadOnly || plain.Mode == Additive // for this one broker
 	switch v, ok := scope.textOrDefault(k, name); {
 	case plain == nil && len(e.Synonyms) > 0:
 		e.Value = e.Synonyms[0].Value

@@ -53,6 +53,7 @@ the node runs:
 - **per broker**: the key can be set for one broker.
 - **cluster-wide**: the key can be set for one broker, or as the default for all.
 - **dynamic only**: the key can be set only at run time, and is ignored in the file.
+- **in addition**: the key can be set as the default for all brokers, and the value in the file still applies.
 
 An unknown key causes a warning that suggests the nearest known name. An invalid value is an error that names
 the file, the line, the key, the value and the reason.

@@ -29,6 +29,7 @@ const (
 	PerBroker     = schema.PerBroker
 	ClusterWide   = schema.ClusterWide
 	DynamicOnly   = schema.DynamicOnly
+	Additive      = schema.Additive
 	Implemented   = schema.Implemented
 	Unimplemented = schema.Unimplemented
 	Inapplicable  = schema.Inapplicable

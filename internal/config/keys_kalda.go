@@ -251,24 +251,24 @@ var kaldaKeys = []Key{
 			"It has the TLS settings and logins of kalda.http.listener.",
 	},
 	{
-		Name: "kalda.topic.rules.max.partitions", Type: Int, Default: "0", Valid: "0..",
+		Name: "kalda.topic.rules.max.partitions", Type: Int, Default: "0", Valid: "0..", Mode: Additive,
 		Doc: "Most partitions that a topic may get, or 0 for no limit. " +
-			"Give the kalda.topic.rules keys to every controller, and in ZooKeeper mode to every broker; see docs/how-to/govern.md.",
+			"Set the kalda.topic.rules keys with kafka-configs --broker-defaults, or in the file of every controller; see docs/how-to/govern.md.",
 	},
 	{
-		Name: "kalda.topic.rules.min.insync.replicas", Type: Int, Default: "1", Valid: "1..",
+		Name: "kalda.topic.rules.min.insync.replicas", Type: Int, Default: "1", Valid: "1..", Mode: Additive,
 		Doc: "Least min.insync.replicas of a new topic. The value of a topic, a broker or the cluster cannot be lowered below it.",
 	},
 	{
-		Name: "kalda.topic.rules.min.replication.factor", Type: Int, Default: "1", Valid: "1..",
+		Name: "kalda.topic.rules.min.replication.factor", Type: Int, Default: "1", Valid: "1..", Mode: Additive,
 		Doc: "Least replication factor of a new topic. A reassignment cannot reduce the replicas of a partition below it.",
 	},
 	{
-		Name: "kalda.topic.rules.name.pattern", Type: Str, Default: "",
+		Name: "kalda.topic.rules.name.pattern", Type: Str, Default: "", Mode: Additive,
 		Doc: "Regular expression (RE2) that the whole name of a new topic must match. If empty, any name is allowed.",
 	},
 	{
-		Name: "kalda.topic.rules.protected.pattern", Type: Str, Default: "",
+		Name: "kalda.topic.rules.protected.pattern", Type: Str, Default: "", Mode: Additive,
 		Doc: "Regular expression (RE2) for the whole names of the topics that nobody can delete. If empty, none is protected.",
 	},
 }

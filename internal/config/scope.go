@@ -130,7 +130,10 @@ func (s Scope) With(dyn Dynamic) Scope {
 	for name, v := range dyn.Default {
 		k := s.Key(name)
 		v = raiseToMinimum(k, v)
-		if k != nil && k.Mode != ReadOnly && k.Mode != PerBroker && k.Check(v) == nil {
+		if k == nil || k.Mode == ReadOnly || k.Mode == PerBroker || k.Check(v) != nil {
+			continue
+		}
+		if k.Mode != Additive || !s.showsFilesRule(k, v) {
 			values[name] = v
 		}
 	}
@@ -165,7 +168,7 @@ func (s Scope) storedValueApplies(name, value string) bool {
 	switch k := s.Key(name); {
 	case k == nil:
 		return listener != ""
-	case k.Check(value) != nil:
+	case k.Check(value) != nil, k.Mode == Additive:
 		return false
 	case listener == "":
 		return k.Mode != ReadOnly && !perListenerOnly(k)

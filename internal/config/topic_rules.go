@@ -1,11 +1,11 @@
 package config
 
 import (
+	"fmt"
 	"regexp"
-	"regexp/syntax"
-	"slices"
 	"strings"
 
+	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/format/namepattern"
 )
@@ -15,6 +15,17 @@ const policyAdvice = "; in place of a policy class, set the kalda.topic.rules ke
 
 func namesPolicyClass(key string) bool { return strings.HasSuffix(key, ".policy.class.name") }
 
+// IsTopicRule reports whether name is one of the kalda.topic.rules keys.
+func IsTopicRule(name string) bool {
+	k := schema.Find(kaldaKeys, name)
+	return k != nil && k.Mode == Additive
+}
+
+// IsTopicPattern reports whether name is a rule whose value is a regular expression.
+func IsTopicPattern(name string) bool {
+	return IsTopicRule(name) && strings.HasSuffix(name, ".pattern")
+}
+
 func (l *loader) deriveTopicPatterns() {
 	l.TopicNames = l.topicPattern(setting.KaldaTopicRulesNamePattern)
 	l.ProtectedTopics = l.topicPattern(setting.KaldaTopicRulesProtectedPattern)
@@ -23,19 +34,9 @@ func (l *loader) deriveTopicPatterns() {
 // topicPattern returns an expression that matches whole names, or nil if the key is empty.
 func (l *loader) topicPattern(key setting.String) *regexp.Regexp {
 	text := l.String(key)
-	if text == "" {
-		return nil
-	}
-	var whole *regexp.Regexp
-	parsed, err := syntax.Parse(text, syntax.Perl)
-	if err == nil {
-		whole, err = regexp.Compile("^(?:" + text + ")$")
-	}
-	switch {
-	case err != nil:
+	whole, err := namepattern.CompileForTopics(text)
+	if err != nil {
 		l.fail(key.Name(), err.Error())
-	case hasSeparator(parsed): // A list such as "orders,payments" would protect neither topic.
-		l.fail(key.Name(), "a topic's name has no commas, semicolons, quotes or spaces; separate alternatives with |")
 	}
 	for _, warning := range namepattern.PrefixWarnings(text) {
 		l.warn(key.Name(), key.Name()+": "+warning)
@@ -43,9 +44,41 @@ func (l *loader) topicPattern(key setting.String) *regexp.Regexp {
 	return whole
 }
 
-func hasSeparator(expr *syntax.Regexp) bool {
-	if expr.Op == syntax.OpLiteral {
-		return strings.ContainsAny(string(expr.Rune), `,;"' `)
+// validateStoredRule checks a rule that is about to be stored under name, for one broker or, if broker is
+// empty, for the cluster. It refuses a value that would look as if it had lifted the rule in this node's file.
+func (s *Server) validateStoredRule(broker, name, value string) *Refusal {
+	if broker != "" || !IsTopicRule(name) {
+		return &Refusal{invalidRequest, name + ": a rule for topics binds the whole cluster. Set it with --broker-defaults, and without a listener's prefix."}
 	}
-	return slices.ContainsFunc(expr.Sub, hasSeparator)
+	if IsTopicPattern(name) {
+		if _, err := namepattern.CompileForTopics(strings.TrimSpace(value)); err != nil {
+			return &Refusal{invalidRequest, fmt.Sprintf("Invalid value %s for configuration %s: %v", value, name, err)}
+		}
+	}
+	if k := s.Key(name); s.isLooserThanFile(k, value) {
+		return &Refusal{invalidRequest, fmt.Sprintf("The file of controller %d sets %s=%s. A stored rule applies in addition to that one, and cannot loosen it. To loosen it, edit the controllers' files and restart them.",
+			s.NodeID, name, s.values[name])}
+	}
+	return nil
+}
+
+// isLooserThanFile reports whether a valid value of a rule plainly allows more than the file's value does.
+// Two patterns cannot be compared, unless the new one is empty.
+func (s Scope) isLooserThanFile(k *Key, value string) bool {
+	if k.Type == Str {
+		return strings.TrimSpace(value) == "" && s.text(k.Name) != ""
+	}
+	stored, _ := schema.ParseInt(Int, value)
+	inFile := s.integer(k.Name)
+	if k.Name == setting.KaldaTopicRulesMaxPartitions.Name() {
+		return inFile > 0 && (stored == 0 || stored > inFile)
+	}
+	return stored < inFile
+}
+
+// showsFilesRule reports whether a description of this node gives the file's value of a rule, although the
+// cluster stores one too. The controller applies both, and a description has room for only one.
+func (s Scope) showsFilesRule(k *Key, stored string) bool {
+	hasFilesPattern := k.Type == Str && s.text(k.Name) != ""
+	return hasFilesPattern || s.isLooserThanFile(k, stored)
 }

@@ -144,6 +144,11 @@ func (s *Server) validateBroker(name string, changed []string, before, after map
 		if err := k.Check(after[key]); err != nil {
 			return &Refusal{invalidRequest, err.Error()}
 		}
+		if k.Mode == Additive {
+			if f := s.validateStoredRule(name, key, after[key]); f != nil {
+				return f
+			}
+		}
 		if k.Name == "max.connections.per.ip.overrides" {
 			if _, err := ParseIPOverrides(after[key]); err != nil {
 				return &Refusal{invalidRequest, err.Error()}

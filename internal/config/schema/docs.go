@@ -55,6 +55,8 @@ func (k *Key) ModeCell() string {
 		return "cluster-wide"
 	case DynamicOnly:
 		return "dynamic only"
+	case Additive:
+		return "in addition"
 	}
 	return "no"
 }

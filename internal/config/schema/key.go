@@ -32,6 +32,7 @@ const (
 	PerBroker               // at run time, for one broker
 	ClusterWide             // at run time, for one broker or for all
 	DynamicOnly             // only at run time; ignored in server.properties
+	Additive                // at run time, only for all brokers; the value in server.properties applies too
 )
 
 // Status says whether a key has an effect in this release.

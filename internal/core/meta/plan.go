@@ -58,6 +58,8 @@ type Planner struct {
 	Unreachable []NodeID
 
 	lastConfigs topicConfigs // This is a cache, because a failover needs them for every partition.
+
+	storedNames, storedProtected storedPattern // These are caches too.
 }
 
 // topicConfigs holds the dynamic values that apply to a topic in an image, by descending precedence.

@@ -82,7 +82,8 @@ func (p *Planner) addPartitions(o *planOutput, in *MorePartitions, pl *placer) F
 			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.",
 			int(in.Count)-current, len(in.Assignments))
 	}
-	if f := p.Rules.Topics.checkPartitions(int(in.Count)); !f.OK() {
+	rules, _ := p.topicLimits()
+	if f := rules.checkPartitions(int(in.Count)); !f.OK() {
 		return f
 	}
 	rf := len(t.Partitions[0].Replicas)

@@ -80,7 +80,8 @@ func (c *changeBuilder) reassign(in *Reassignment) Failure {
 		return failf(kerr.InvalidReplicationFactor, "The replication factor is changed from %d to %d",
 			size, len(in.Replicas))
 	}
-	if f := c.p.Rules.Topics.checkReassignment(c.old, len(in.Replicas)); !f.OK() {
+	rules, _ := c.p.topicLimits()
+	if f := rules.checkReassignment(c.old, len(in.Replicas)); !f.OK() {
 		return f
 	}
 	// A reassignment in progress is replaced. All its replicas, old and new, count as the current ones.

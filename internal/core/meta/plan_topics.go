@@ -335,8 +335,8 @@ func (p *Planner) DeleteTopics(refs []TopicRef) (recs [][]byte, results []TopicR
 		case requestedBy[t.ID] == 3:
 			r.Name, r.ID = t.Name, t.ID
 			r.Failure = failf(kerr.InvalidRequest, "The provided topic name maps to an ID that was already supplied.")
-		case p.Rules.Topics.Protects(t.Name): // The message has no name, which a client with the id may not know.
-			r.Failure = violation("protected.pattern", "This topic cannot be deleted")
+		case p.Protects(t.Name):
+			r.Failure = p.checkNotProtected(t.Name)
 		case t.Name == mirrorlog.Topic:
 			r.Failure = p.checkNoMirrorNeeds(t, func(id UUID) bool { return requestedBy[id] != 0 })
 		default:

@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
@@ -11,7 +12,8 @@ import (
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
-// TopicRules holds the kalda.topic.rules keys. They bind every user. The zero value allows everything.
+// TopicRules holds the kalda.topic.rules keys of the controller's file, to which the cluster may add stored
+// ones. They bind every user. The zero value allows everything.
 //
 // A new topic must meet all rules, unless the cluster itself needs it. A change of an existing topic is
 // refused only if it moves the topic further from a rule. So a topic that is older than the rules can still
@@ -26,12 +28,7 @@ type TopicRules struct {
 
 // violation returns the refusal by a rule, which is given as the end of its key.
 func violation(rule, format string, args ...any) Failure {
-	return failf(kerr.PolicyViolation, format+" (kalda.topic.rules."+rule+").", args...)
-}
-
-// Protects reports whether the rules forbid the deletion of a topic.
-func (r *TopicRules) Protects(topic string) bool {
-	return r.Protected != nil && r.Protected.MatchString(topic)
+	return failf(kerr.PolicyViolation, format+" ("+rulePrefix+rule+").", args...)
 }
 
 func (r *TopicRules) checkPartitions(count int) Failure {
@@ -79,12 +76,12 @@ func IsClusterTopic(name string) bool {
 
 // checkRulesForNewTopic checks a topic as it would be created, with all defaults resolved.
 func (p *Planner) checkRulesForNewTopic(name string, placement [][]NodeID, values map[string]string) Failure {
-	rules := &p.Rules.Topics
 	if IsClusterTopic(name) {
 		return Failure{}
 	}
-	if rules.Names != nil && !rules.Names.MatchString(name) {
-		return violation("name.pattern", "The name '%s' does not match %s", name, rules.Names)
+	rules, unreadable := p.topicLimits()
+	if f := cmp.Or(unreadable, p.checkNameRules(name)); !f.OK() {
+		return f
 	}
 	if f := rules.checkPartitions(len(placement)); !f.OK() {
 		return f
@@ -100,7 +97,8 @@ func (p *Planner) checkRulesForNewTopic(name string, placement [][]NodeID, value
 
 // checkRulesForConfig checks all values that an existing resource would have after a change.
 func (p *Planner) checkRulesForConfig(res ConfigResource, values map[string]string) Failure {
-	if p.Rules.Topics.MinISR <= 1 {
+	rules, _ := p.topicLimits()
+	if rules.MinISR <= 1 {
 		return Failure{}
 	}
 	inherited := p.inheritedMinISR(res)
@@ -113,7 +111,7 @@ func (p *Planner) checkRulesForConfig(res ConfigResource, values map[string]stri
 	if res.Kind == ConfigTopic && !slices.ContainsFunc(p.Image.Topic(res.Name).Partitions, isWeakened) {
 		return Failure{} // Writes still need all of the topic's few replicas.
 	}
-	return p.Rules.Topics.checkMinISR(after)
+	return rules.checkMinISR(after)
 }
 
 // inheritedMinISR returns the min.insync.replicas of a resource that does not set it. For a topic that is

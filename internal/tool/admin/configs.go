@@ -305,7 +305,8 @@ func (c *configsRun) settingsToAdd() ([]setting, error) {
 	return list, convertUnits(list)
 }
 
-// parseSettings parses k=v,k=[v,v]. Commas inside brackets belong to the value.
+// parseSettings parses k=v,k=[v,v]. Commas inside brackets belong to the value. In the pattern of a rule
+// for topics, so do those inside braces.
 func parseSettings(text string) ([]setting, error) {
 	var list []setting
 	depth, start := 0, 0
@@ -319,7 +320,8 @@ func parseSettings(text string) ([]setting, error) {
 			return opt.Errorf("Invalid entity config: all configs to be added must be in the format \"key=val\" or  \"key=[val1,val2]\" to group values which contain commas.")
 		}
 		v = strings.TrimSpace(v)
-		if strings.HasPrefix(v, "[") && strings.HasSuffix(v, "]") {
+		isEnclosed := strings.HasPrefix(v, "[") && strings.HasSuffix(v, "]")
+		if isEnclosed && (!beginsWithTopicPattern(part) || isOneBracket(v)) {
 			v = v[1 : len(v)-1]
 		}
 		list = append(list, setting{strings.TrimSpace(k), v})
@@ -327,9 +329,9 @@ func parseSettings(text string) ([]setting, error) {
 	}
 	for i := 0; i < len(text); i++ {
 		switch {
-		case text[i] == '[':
+		case text[i] == '[', text[i] == '{' && beginsWithTopicPattern(text[start:]):
 			depth++
-		case text[i] == ']':
+		case text[i] == ']', text[i] == '}' && beginsWithTopicPattern(text[start:]):
 			depth--
 		case text[i] == ',' && depth <= 0:
 			if err := addSettingEndingAt(i); err != nil {
@@ -371,6 +373,9 @@ func (c *configsRun) alter(ctx context.Context) error {
 		return err
 	}
 	reviewConfigKeys(c.Env, c.entities[0].kind, add, c.keysToDelete())
+	if e.kind == "brokers" {
+		reviewTopicRules(c.Env, add, c.keysToDelete())
+	}
 	for _, other := range c.entities {
 		if other.kind == "clients" { // Apache's message names only the client of a user and client pair.
 			e = other

@@ -178,7 +178,8 @@ func (x *examination) checkDynamicOverrides(settings []healthquery.Setting) {
 	for _, c := range settings {
 		fileValue, set := x.cfg.DisplayText(c.Name)
 		k := config.BrokerKey(c.Name)
-		if c.IsSensitive || c.Value == nil || k == nil || !set || k.Mode == config.ReadOnly {
+		canBeOverridden := k != nil && k.Mode != config.ReadOnly && k.Mode != config.Additive
+		if c.IsSensitive || c.Value == nil || !set || !canBeOverridden {
 			continue
 		}
 		liveValue, fileValue := redact.URLs(*c.Value), redact.URLs(strings.TrimSpace(fileValue))

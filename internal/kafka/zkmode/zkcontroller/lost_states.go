@@ -14,8 +14,9 @@ import (
 // restoreLostStates writes the state znodes of t that somebody has deleted, and adds them to t. Afterwards a
 // partition without a state is one that never had a leader.
 func (l *leader) restoreLostStates(ctx context.Context, t *topicZnode) error {
-	deletable := !l.cfg.Controller.TopicDeletionDisabled && !l.cfg.Controller.Topics.Protects(t.name)
-	if deletable && slices.Contains(l.markers, t.name) {
+	rules := meta.Planner{Image: l.image(), Rules: &l.cfg.Controller.Rules}
+	isMarked := slices.Contains(l.markers, t.name)
+	if isMarked && !l.cfg.Controller.TopicDeletionDisabled && !rules.Protects(t.name) {
 		return nil // An earlier controller has begun to remove the topic's znodes.
 	}
 	var unknown []int32
