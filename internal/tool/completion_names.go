@@ -14,6 +14,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/kclient"
 	"github.com/kalda/kalda/internal/tool/opt"
+	"github.com/kalda/kalda/internal/tool/schemas"
 )
 
 // completionTimeout bounds how long the Tab key waits for a cluster.
@@ -26,6 +27,7 @@ const (
 	topicName   nameKind = "topics"
 	groupName   nameKind = "groups"
 	profileName nameKind = "profiles"
+	subjectName nameKind = "subjects"
 )
 
 // rejoinWords undoes bash's splitting of words such as host:9092 and --topic=a.
@@ -80,6 +82,8 @@ func kindOfNextWord(tool string, o *opt.Options, flag string) nameKind {
 		return groupName
 	case tool == "profile" && len(o.Positional) == 1:
 		return profileName
+	case tool == "schemas" && len(o.Positional) == 1:
+		return subjectName
 	}
 	return ""
 }
@@ -90,7 +94,7 @@ func namesPipe(o *opt.Options) bool {
 	return err == nil && !info.Mode().IsRegular()
 }
 
-// completeName returns the topics, groups or profiles that may follow args. Any failure gives none.
+// completeName returns the topics, groups, subjects or profiles that may follow args, or none on a failure.
 func completeName(env *cli.Env, tool string, args []string, takesValue map[string]bool) []string {
 	flag := ""
 	if last := len(args) - 1; last >= 0 && takesValue[strings.TrimSuffix(args[last], "=")] {
@@ -109,6 +113,9 @@ func completeName(env *cli.Env, tool string, args []string, takesValue map[strin
 		names, _ := env.SavedProfiles().Names()
 		return names
 	}
+	if kind == subjectName && !namesPipe(o) {
+		return awaitNames(func() []string { return schemas.Subjects(env, o, completionTimeout/2) })
+	}
 	isInCluster := takesValue["--bootstrap-server"] && (kind == topicName || kind == groupName)
 	if !isInCluster || namesPipe(o) || env.ApplyProfile(spec, o) != nil {
 		return nil
@@ -117,9 +124,14 @@ func completeName(env *cli.Env, tool string, args []string, takesValue map[strin
 	if defaultsToLocalhost && !o.Has("bootstrap-server", "command-config", "command-property") {
 		o.Set("bootstrap-server", "localhost:9092")
 	}
+	return awaitNames(func() []string { return listNames(env, o, kind) })
+}
+
+// awaitNames returns the names that a shell can take, or none if list is late.
+func awaitNames(list func() []string) []string {
 	// Connecting takes no context, so a goroutine does it. If it is late, it ends with the process.
 	found := make(chan []string, 1)
-	go func() { found <- listNames(env, o, kind) }()
+	go func() { found <- list() }()
 	select {
 	case names := <-found:
 		// Any client can name a group, and bash inserts a candidate without quoting it.

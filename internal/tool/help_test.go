@@ -65,6 +65,8 @@ func TestCompletion_Words(t *testing.T) {
 		"storage f":             "feature-dependencies format",
 		"storage format --clu":  "--cluster-id",
 		"storage format -c ":    "",
+		"schemas ":              "check list register show",
+		"schemas check --ref":   "--reference",
 		"zkCli -s":              "-server",
 		"zkServer st":           "start start-foreground status stop",
 		"zkServer stop ":        "",

@@ -37,6 +37,7 @@ func TestProfile(t *testing.T) {
 		{valid + "basic.auth.user.info=a:b", "produce a 1 --schema-registry http://" + address, "is not sent"},
 		{valid, withRegistry + "basic.auth.credentials.source=SASL_INHERIT", "is not sent"},
 		{valid, withRegistry + "schema.registry.basic.auth.credentials.source=SASL_INHERIT", "is not sent"},
+		{valid + "schema.registry.url=http://a\nbasic.auth.user.info=a:b", withRegistry + "a=b", "is not sent"},
 		{valid, "produce a 1 --command-property " + tokenEndpoint, "is not sent to a token endpoint"},
 
 		{invalid, "topics --list", "has no bootstrap.servers"},

@@ -29,6 +29,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/perf"
 	"github.com/kalda/kalda/internal/tool/profile"
 	"github.com/kalda/kalda/internal/tool/replicacheck"
+	"github.com/kalda/kalda/internal/tool/schemas"
 	"github.com/kalda/kalda/internal/tool/storagetool"
 	"github.com/kalda/kalda/internal/tool/users"
 )
@@ -195,6 +196,7 @@ func recordTools() []Tool {
 	return []Tool{
 		{"produce", "write records: kalda produce TOPIC [VALUE...]", console.Produce},
 		{"consume", "print records: kalda consume TOPIC", console.Consume},
+		{"schemas", "list, show, check and register the schemas of a schema registry", schemas.Run},
 		{"kafka-console-producer", "write lines from standard input to a topic", console.Producer},
 		{"kafka-console-consumer", "print the records of topics", console.Consumer},
 		{"kafka-console-share-consumer", "print a topic's records through a share group", console.ShareConsumer},

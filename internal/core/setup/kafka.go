@@ -156,3 +156,23 @@ func (c *Cluster) ClientSettings(trustPEM string) []Setting {
 		{"ssl.truststore.certificates", strings.Join(strings.Fields(trustPEM), " ")},
 	}
 }
+
+// RegistrySettings returns the line by which the administrator's client file names the cluster's schema
+// registry, given the file's present settings. It returns none if the operator has removed or edited that
+// line, or if an older release wrote the file.
+func (c *Cluster) RegistrySettings(present map[string]string) []Setting {
+	const key = "schema.registry.url"
+	urlsBeside := func(clientAddresses []string) string {
+		var urls []string
+		for _, address := range clientAddresses {
+			urls = append(urls, "https://"+strings.TrimSuffix(address, c.port(clientPort))+c.port(registryPort))
+		}
+		return strings.Join(urls, ",")
+	}
+	// In a new file, both are empty.
+	isUnedited := present[key] == urlsBeside(textfile.SplitList(present["bootstrap.servers"]))
+	if !c.SchemaRegistry || !isUnedited {
+		return nil
+	}
+	return []Setting{{key, urlsBeside(c.ClientAddresses())}}
+}

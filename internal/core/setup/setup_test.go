@@ -181,3 +181,25 @@ func FuzzParseNodes(f *testing.F) {
 		}
 	})
 }
+
+func TestRegistrySettings(t *testing.T) {
+	c := &Cluster{SchemaRegistry: true, Nodes: []Node{{Host: "a"}, {Host: "::1"}}}
+	const servers, key, current = "bootstrap.servers", "schema.registry.url", "https://a:8081,https://[::1]:8081"
+	for name, test := range map[string]struct {
+		present map[string]string
+		want    []Setting
+	}{
+		"new":           {nil, []Setting{{key, current}}},
+		"another node":  {map[string]string{servers: "b:9092", key: "https://b:8081"}, []Setting{{key, current}}},
+		"edited":        {map[string]string{servers: "b:9092", key: "https://balancer"}, nil},
+		"older release": {map[string]string{servers: "b:9092"}, nil},
+	} {
+		if got := c.RegistrySettings(test.present); !slices.Equal(got, test.want) {
+			t.Errorf("%s: RegistrySettings() = %v; want %v", name, got, test.want)
+		}
+	}
+	c.SchemaRegistry = false
+	if got := c.RegistrySettings(nil); got != nil {
+		t.Errorf("without a registry, RegistrySettings() = %v; want none", got)
+	}
+}

@@ -1,7 +1,8 @@
-// Package client reads from a schema registry through Confluent's REST API: the built-in one or any other.
+// Package client calls a schema registry through Confluent's REST API: the built-in one or any other.
 package client
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
@@ -111,9 +112,43 @@ func (c *Client) Close() {
 	}
 }
 
-func get[T any](ctx context.Context, c *Client, path string) (reply T, err error) {
+// URLs returns the servers' addresses without their logins, separated by commas.
+func (c *Client) URLs() string {
+	var urls []string
+	for _, s := range c.servers {
+		urls = append(urls, s.url)
+	}
+	return strings.Join(urls, ",")
+}
+
+// request is a GET, or a POST of JSON if it has a body. It must be safe to repeat.
+type request struct {
+	path string
+	body any
+}
+
+func (r request) to(ctx context.Context, s server) (*http.Request, error) {
+	if r.body == nil {
+		return http.NewRequestWithContext(ctx, http.MethodGet, s.url+r.path, http.NoBody)
+	}
+	body, err := json.Marshal(r.body)
+	if err != nil {
+		return nil, err
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, s.url+r.path, bytes.NewReader(body))
+	if err == nil {
+		req.Header.Set("Content-Type", "application/vnd.schemaregistry.v1+json")
+	}
+	return req, err
+}
+
+func get[T any](ctx context.Context, c *Client, path string) (T, error) {
+	return call[T](ctx, c, request{path: path})
+}
+
+func call[T any](ctx context.Context, c *Client, r request) (reply T, err error) {
 	began := time.Now()
-	attempt := func() error { return c.askInTurn(ctx, path, &reply) }
+	attempt := func() error { return c.askInTurn(ctx, r, &reply) }
 	isWaiting := false
 	mayRetry := func(err error, failures int) bool {
 		isWaiting = isOutage(err) && time.Since(began) < c.retryFor && ctx.Err() == nil
@@ -143,11 +178,11 @@ func isOutage(err error) bool {
 }
 
 // askInTurn asks each server, until one answers with a status below 500.
-func (c *Client) askInTurn(ctx context.Context, path string, reply any) (err error) {
+func (c *Client) askInTurn(ctx context.Context, r request, reply any) (err error) {
 	first := int(c.preferred.Load())
 	for i := range c.servers {
 		index := (first + i) % len(c.servers)
-		err = c.ask(ctx, c.servers[index], path, reply)
+		err = c.ask(ctx, c.servers[index], r, reply)
 		refusal, answered := errors.AsType[*Error](err)
 		if err == nil || answered && refusal.Status < http.StatusInternalServerError {
 			break
@@ -160,10 +195,10 @@ func (c *Client) askInTurn(ctx context.Context, path string, reply any) (err err
 	return err
 }
 
-func (c *Client) ask(ctx context.Context, s server, path string, reply any) error {
+func (c *Client) ask(ctx context.Context, s server, r request, reply any) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, s.url+path, http.NoBody)
+	req, err := r.to(ctx, s)
 	if err != nil {
 		return err
 	}
@@ -185,6 +220,9 @@ func (c *Client) ask(ctx context.Context, s server, path string, reply any) erro
 		refusal := &Error{Status: resp.StatusCode, Message: http.StatusText(resp.StatusCode)}
 		if resp.StatusCode == http.StatusBadRequest && req.URL.Scheme == "http" {
 			refusal.Message += "; the URL may need https"
+		}
+		if resp.Header.Get("Location") != "" {
+			refusal.Message += "; redirects are not followed, so give the registry's own URL"
 		}
 		_ = json.Unmarshal(body, refusal) // A proxy may answer in HTML.
 		return refusal

@@ -28,6 +28,12 @@ func resolve(
 	return parsed, c.size, err
 }
 
+// CheckSyntax fetches a schema's references, and returns why it cannot be parsed, or nil.
+func CheckSyntax(ctx context.Context, r Registry, s client.Schema) error {
+	_, _, err := resolve(ctx, r, s, 0)
+	return err
+}
+
 type importCollector struct {
 	registry Registry
 	seen     map[string]bool // by name: the first reference with a name counts

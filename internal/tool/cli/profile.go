@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kalda/kalda/internal/registry/client"
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
@@ -169,13 +170,14 @@ func propertyValues(o *opt.Options, keys ...string) []string {
 }
 
 // otherRecipientOfLogin returns the kind of service, other than a broker, that would receive the profile's
-// login at an address from the command line. It returns "" if there is none.
+// login at an address that only the command line names. It returns "" if there is none.
 func otherRecipientOfLogin(o *opt.Options, profile map[string]string) string {
 	const source = "basic.auth.credentials.source"
 	inheritsLogin := slices.Contains(propertyValues(o, source, "schema.registry."+source), "SASL_INHERIT")
-	namesRegistry := o.Has("schema-registry") || setsProperty(o, "schema.registry.url")
+	registries := slices.Concat(o.AllValues("schema-registry"), propertyValues(o, "schema.registry.url"))
+	isForeign := func(urls string) bool { return !client.Includes(profile["schema.registry.url"], urls) }
 	switch {
-	case namesRegistry && (inheritsLogin || hasRegistryLogin(profile)):
+	case slices.ContainsFunc(registries, isForeign) && (inheritsLogin || hasRegistryLogin(profile)):
 		return "registry"
 	case setsProperty(o, "sasl.oauthbearer.token.endpoint.url"):
 		return "token endpoint"

@@ -31,6 +31,7 @@ you press Ctrl-C. Skips the records of aborted transactions, and does not create
   kalda consume scores --keys --max-messages 2
   kalda consume orders --last 10
   kalda consume orders --since 2h --until 1h --json
+  kalda consume orders --decode
   kalda consume orders --schema-registry http://localhost:8081`
 
 // Consume is `kalda consume`.
@@ -44,7 +45,8 @@ func Consume(env *cli.Env, args []string) int {
 		{Name: "keys", Help: "Print the key and a tab before each value."},
 		{Name: "verbose", Short: "v", Help: "Also print the timestamp, partition, offset, headers and key."},
 		{Name: "json", Help: "Print each record as a line of JSON, which `kalda produce --json` reads."},
-		opt.Value(registryFlag, "url", "Print Avro, Protobuf and JSON Schema records as JSON, with the schemas of this registry."),
+		{Name: "decode", Help: "Print Avro, Protobuf and JSON Schema records as JSON, with the schemas of the profile's registry."},
+		opt.Value(registryFlag, "url", "Like --decode, with this registry."),
 	}, selectionFlags(), connectionFlags())}
 	return runKaldaCommand(env, spec, args, kclient.Props{
 		"client.id": "kalda-consume", "default.api.timeout.ms": serverWaitMillis(), "auto.offset.reset": "earliest",
@@ -64,7 +66,7 @@ func consume(in *invocation) (code int, err error) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	if in.options.Has(registryFlag) {
+	if in.options.Has("decode", registryFlag) {
 		registry, err := in.openRegistry()
 		if err != nil {
 			return 1, err

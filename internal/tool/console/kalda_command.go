@@ -10,6 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/java"
 	"github.com/kalda/kalda/internal/tool/kclient"
 	"github.com/kalda/kalda/internal/tool/opt"
+	"github.com/kalda/kalda/internal/tool/registryclient"
 )
 
 // This file holds what `kalda produce` and `kalda consume` share. These commands have no counterpart in
@@ -17,8 +18,7 @@ import (
 
 const (
 	defaultBootstrap = "localhost:9092"
-	// serverWait is how long to wait for a broker or a schema registry, so that a script can start a server and
-	// use it immediately.
+	// serverWait is how long to wait for a broker, so that a script can start one and use it immediately.
 	serverWait = 10 * time.Second
 )
 
@@ -43,6 +43,8 @@ type invocation struct {
 	topic   string
 	args    []string // the arguments after the topic
 	props   kclient.Props
+	// filesRegistry is the schema.registry.url of the client file itself, whatever the command line sets.
+	filesRegistry string
 }
 
 // runKaldaCommand parses the command line and calls do. defaults holds the client properties that apply
@@ -90,6 +92,7 @@ func (in *invocation) resolveTopicAndProps(defaults kclient.Props) (err error) {
 			return err
 		}
 	}
+	in.filesRegistry = in.props[registryclient.URLKey]
 	in.props.AddPairs(in.options.AllValues("command-property"))
 	for name, value := range defaults {
 		in.props[name] = in.props.Get(name, value)

@@ -29,6 +29,7 @@ topic if its settings allow it. The exit code is 0 only if all records were ackn
   kalda produce greetings hello
   printf 'ann:1\nbob:2\n' | kalda produce scores --key-separator :
   kalda consume orders --to-end --json | kalda produce copy --json
+  kalda produce orders '{"id": 1}' --encode
   kalda produce orders '{"id": 1}' --schema-registry http://localhost:8081`
 
 // Produce is `kalda produce`.

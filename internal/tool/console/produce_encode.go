@@ -20,7 +20,8 @@ import (
 
 func encodingFlags() []opt.Flag {
 	return []opt.Flag{
-		opt.Value(registryFlag, "url", "Read values as JSON, and encode them with a schema from this registry."),
+		{Name: "encode", Help: "Read values as JSON, and encode them with a schema from the profile's registry."},
+		opt.Value(registryFlag, "url", "Like --encode, with this registry."),
 		opt.Value("subject", "name", "The subject of the values' schema (default: TOPIC-value). If empty, values stay as they are."),
 		opt.Value("subject-version", "number", "The version of that subject (default: the latest)."),
 		opt.Value("message", "name", "The Protobuf message of the values (default: the schema's first)."),
@@ -36,10 +37,10 @@ type recordEncoder struct{ key, value *serde.Encoder }
 // newRecordEncoder fetches the schemas that the options name.
 func newRecordEncoder(in *invocation) (e recordEncoder, err error) {
 	o := in.options
-	if !o.Has(registryFlag) {
+	if !o.Has("encode", registryFlag) {
 		for _, flag := range encodingFlags() {
 			if o.Has(flag.Name) {
-				return e, opt.Errorf("--%s needs --%s", flag.Name, registryFlag)
+				return e, opt.Errorf("--%s needs --%s or --encode", flag.Name, registryFlag)
 			}
 		}
 		return e, nil

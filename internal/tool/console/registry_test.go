@@ -38,6 +38,7 @@ func serveSchemas(w http.ResponseWriter, r *http.Request) {
 
 func invocationOf(t *testing.T, line string, props kclient.Props) *invocation {
 	spec := &opt.Spec{Flags: append(encodingFlags(), opt.Value("key", "", ""), opt.Value("key-separator", "", ""))}
+	spec.Flags = append(spec.Flags, connectionFlags()...)
 	o, err := spec.Parse(strings.Split(line, " "))
 	if err != nil {
 		t.Fatal(err)
@@ -68,26 +69,13 @@ func TestOpenRegistry_LoginAndTLS(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := fmt.Sprint(registry.Subjects(t.Context())); !strings.HasPrefix(got, want) || len(props) != 1 {
-			t.Errorf("%s: got %s, and %d properties are left", property, got, len(props))
+		if got := fmt.Sprint(registry.Subjects(t.Context())); !strings.HasPrefix(got, want) {
+			t.Errorf("%s: got %s, want %s", property, got, want)
 		}
 	}
 	registry, _ := invocationOf(t, "--schema-registry "+server.URL, kclient.Props{}).openRegistry()
 	if _, err := registry.Subjects(t.Context()); !strings.Contains(fmt.Sprint(err), "schema.registry.ssl.") {
 		t.Errorf("with an unknown authority: %v", err)
-	}
-}
-
-func TestRegistryProperties_FromAFile(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "client.properties")
-	writeErr := os.WriteFile(path, []byte(`sasl.jaas.config=a.Module required username="u" password="grün";
-basic.auth.credentials.source=SASL_INHERIT # as for the brokers
-schema.registry.ssl.truststore.location="trust.pem"`), 0o600)
-	props, loadErr := kclient.LoadProps(io.Discard, path)
-	login, _, err := takeRegistryLogin(props)
-	store := takeRegistryTLS(props)["ssl.truststore.location"]
-	if err := errors.Join(writeErr, loadErr, err); err != nil || login != "u:grün" || store != "trust.pem" {
-		t.Errorf("got %q, %q, %v", login, store, err)
 	}
 }
 
@@ -105,6 +93,7 @@ func TestRecordEncoder(t *testing.T) {
 		{with + " --key-subject k", "", "needs --key"},
 		{with + " --key-message M", "", "need --key-subject"},
 		{"--subject s", "", "--subject needs --schema-registry"},
+		{"--encode", "", "with schema.registry.url in the profile"},
 		{"--schema-registry nonsense", "", "invalid --schema-registry"},
 	} {
 		r := &kgo.Record{Key: []byte("1"), Value: []byte(c[1])}
@@ -172,40 +161,39 @@ func (l *closesFirst) Accept() (net.Conn, error) {
 	return l.Listener.Accept()
 }
 
-func TestOpenRegistry_TakesTheBrokersLoginOnlyToTheirHosts(t *testing.T) {
+func TestOpenRegistry_TakesTheBrokersLoginOnlyToTheFilesRegistry(t *testing.T) {
 	plain := httptest.NewServer(http.HandlerFunc(serveSchemas))
 	defer plain.Close()
 	const noLogin, refused = "[] <nil>", "not signed by an authority"
 	login := "[Basic " + base64.StdEncoding.EncodeToString([]byte("u:p")) + "] <nil>"
-	for _, c := range []struct {
-		urls, property string
-		isPublic       bool
-		want           string
-	}{
-		{"TLS", "client.id=a", false, login},
-		{"TLS", "client.id=a", true, noLogin},
-		{"TLS", "bootstrap.servers=127.0.0.2:9092", false, refused},
-		{"TLS", "schema.registry.ssl.protocol=TLS", false, refused},
-		{plain.URL + ",TLS", "client.id=a", false, noLogin},
+	for _, c := range []struct{ inFile, options, want string }{
+		{"TLS", "--encode", login},
+		{"TLS/," + plain.URL, "--schema-registry TLS", login},
+		{"", "--schema-registry TLS", refused}, // although it is on the broker's host
+		{"TLS/other", "--schema-registry TLS", refused},
+		{"TLS", "--schema-registry " + plain.URL, noLogin},
+		{"TLS", "--schema-registry " + plain.URL + ",TLS", noLogin},
+		{"TLS", "--encode --command-property schema.registry.url=" + plain.URL, noLogin},
+		{"", "--encode --command-property schema.registry.url=TLS", refused},
 	} {
 		server := httptest.NewUnstartedServer(http.HandlerFunc(serveSchemas))
 		server.Listener = &closesFirst{Listener: server.Listener}
 		server.StartTLS()
 		defer server.Close()
-		authority := filepath.Join(t.TempDir(), "ca.crt")
-		text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
-		if err := os.WriteFile(authority, text, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
 		props := kclient.Props{
 			"bootstrap.servers": "127.0.0.1:9092", "security.protocol": "SASL_SSL", "ssl.truststore.type": "PEM",
-			"ssl.truststore.location": authority, "sasl.jaas.config": `a.Module required username=u password=p;`,
+			"ssl.truststore.certificates": string(authority),
+			"sasl.jaas.config":            `a.Module required username=u password=p;`,
+			"schema.registry.url":         strings.Replace(c.inFile, "TLS", server.URL, 1),
 		}
-		props.AddPairs([]string{c.property})
-		in := invocationOf(t, "--schema-registry "+strings.Replace(c.urls, "TLS", server.URL, 1), props)
-		if c.isPublic {
-			variables := map[string]string{"KAFKA_OPTS": "-Djavax.net.ssl.trustStore=" + filepath.ToSlash(authority)}
-			in.Getenv = func(name string) string { return variables[name] }
+		file := filepath.Join(t.TempDir(), "client.properties")
+		if err := os.WriteFile(file, []byte(props.JavaFile()), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		in := invocationOf(t, strings.Replace(c.options, "TLS", server.URL, 1)+" -t t --command-config "+file, nil)
+		if err := in.resolveTopicAndProps(nil); err != nil {
+			t.Fatal(err)
 		}
 		registry, err := in.openRegistry()
 		if err != nil {

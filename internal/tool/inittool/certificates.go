@@ -193,7 +193,8 @@ func (c *change) putTrust() error {
 	if c.Cluster.ZooKeeper {
 		return nil
 	}
-	return c.update(adminFile, c.Cluster.ClientSettings(forClients))
+	admin, _ := c.settings(adminFile) // The operator may have taken it away.
+	return c.update(adminFile, append(c.Cluster.ClientSettings(forClients), c.Cluster.RegistrySettings(admin)...))
 }
 
 func (c *change) renew() error {

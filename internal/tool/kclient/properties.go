@@ -233,8 +233,9 @@ func isSingleWordKey(name string) bool {
 		"protocol", "algorithm", "rate", "percentage":
 		return true
 	}
-	return first == "print" || first == "parse" || name == "ignore.error" ||
-		strings.HasSuffix(name, "store.type") || strings.HasSuffix(name, ".auth.credentials.source")
+	return first == "print" || name == "schema.registry.url" || first == "parse" ||
+		name == "ignore.error" || strings.HasSuffix(name, "store.type") ||
+		strings.HasSuffix(name, ".auth.credentials.source")
 }
 
 // AddPairs adds key=value arguments, such as those of --command-property. An argument without "=" gets an

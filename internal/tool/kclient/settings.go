@@ -43,7 +43,7 @@ func resolveSettings(kind Kind, given Props) (*settings, error) {
 	s := &settings{kind: kind, values: Props{}, given: given}
 	for name, value := range given {
 		s.values[name] = opt.SettingValue(name, strings.TrimSpace(value))
-		if !kind.HasKey(name) {
+		if !kind.HasKey(name) && !isRegistryKey(name) {
 			s.ignoredKeys = append(s.ignoredKeys, name)
 		}
 	}

@@ -11,10 +11,14 @@ import (
 	"text/tabwriter"
 
 	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/core/setup"
+	"github.com/kalda/kalda/internal/format/textfile"
+	"github.com/kalda/kalda/internal/registry/client"
 	"github.com/kalda/kalda/internal/security/certs"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/kclient"
 	"github.com/kalda/kalda/internal/tool/opt"
+	"github.com/kalda/kalda/internal/tool/registryclient"
 	"github.com/kalda/kalda/internal/tool/users"
 )
 
@@ -42,6 +46,7 @@ type commandRun struct {
 func Run(env *cli.Env, args []string) int {
 	spec := &opt.Spec{About: about, Flags: []opt.Flag{
 		{Name: "force", Help: "With save: replace a profile of that name."},
+		opt.Target(registryclient.Flag, "url", "With save: name the cluster's schema registry in the copy, which then gets the profile's login."),
 		{Name: "none", Help: "With use, in place of a name: have no default."},
 		cli.JSONFlag(),
 	}}
@@ -54,6 +59,8 @@ func (c *commandRun) run() error {
 	words := c.Positional
 	is := func(action string, arguments int) bool { return len(words) == 1+arguments && words[0] == action }
 	switch {
+	case c.Has(registryclient.Flag) && !is("save", 2):
+		return opt.Errorf("only save NAME FILE takes --%s", registryclient.Flag)
 	case len(words) == 0, is("list", 0):
 		return c.list()
 	case is("show", 0):
@@ -120,11 +127,30 @@ func (c *commandRun) save(name, file string) error {
 			return fmt.Errorf("%s: make %s an absolute path, so that the profile works in any folder", file, key)
 		}
 	}
+	if c.Has(registryclient.Flag) {
+		if content, err = withRegistry(content, c.ValueOr(registryclient.Flag, "")); err != nil {
+			return err
+		}
+	}
 	if err := c.saved.Save(name, content); err != nil {
 		return err
 	}
 	fmt.Fprintf(c.Out, "Saved profile %s.\n", name)
 	return nil
+}
+
+// withRegistry names a registry in the copy of a client file. The original cannot always take that line,
+// because librdkafka refuses keys that it does not know.
+func withRegistry(content []byte, urls string) ([]byte, error) {
+	if _, err := client.New(client.Config{URL: urls}); err != nil {
+		return nil, opt.Errorf("invalid --%s: %v", registryclient.Flag, err)
+	}
+	text, err := textfile.EditableProperties(content)
+	if err != nil {
+		return nil, err
+	}
+	text, err = setup.Update(text, setup.Setting{Key: registryclient.URLKey, Value: urls})
+	return []byte(text), err
 }
 
 func (c *commandRun) use(name string) error {
