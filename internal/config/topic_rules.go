@@ -45,7 +45,7 @@ func (l *loader) topicPattern(key setting.String) *regexp.Regexp {
 }
 
 // validateStoredRule checks a rule that is about to be stored under name, for one broker or, if broker is
-// empty, for the cluster. It refuses a value that would look as if it had lifted the rule in this node's file.
+// empty, for the cluster. It refuses a value that would look as if it had lifted the file's rule.
 func (s *Server) validateStoredRule(broker, name, value string) *Refusal {
 	if broker != "" || !IsTopicRule(name) {
 		return &Refusal{invalidRequest, name + ": a rule for topics binds the whole cluster. Set it with --broker-defaults, and without a listener's prefix."}

@@ -13,7 +13,8 @@ import (
 
 const completionUsage = `Usage: kalda completion bash|zsh
 
-Prints a script that completes kalda's tools, sub-commands and flags, and topics, groups and subjects. To load it:
+Prints a script that completes kalda's tools, sub-commands and flags, and topics, groups and subjects.
+To load it:
   bash, in ~/.bashrc:                eval "$(kalda completion bash)"
   zsh, in ~/.zshrc after compinit:   eval "$(kalda completion zsh)"
 `

@@ -5,6 +5,8 @@ package tool
 import (
 	"context"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -35,7 +37,7 @@ type failureSite struct {
 // and a ZooKeeper with the protected znodes /locked, /kafka/cluster and /read-only.
 //
 // {broker} serves a super user, and {cluster} stands for the options that name it. {sasl} serves guest, who
-// has no rights, and monitor, who may describe orders. Nothing listens at {dead}.
+// has no rights, and monitor, who may describe orders. Nothing listens at {dead}, and {registry} refuses everybody.
 func startFailureSite(t *testing.T) *failureSite {
 	const login = "sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required "
 	dir, data := t.TempDir(), t.TempDir()
@@ -45,7 +47,12 @@ func startFailureSite(t *testing.T) *failureSite {
 		"auto.create.topics.enable=false", "delegation.token.secret.key=secret", "log.dirs=" + data,
 	})...)
 	broker, dead := n.Addr("PLAINTEXT").String(), porttest.Addr(t)
+	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusUnauthorized)
+	}))
+	t.Cleanup(registry.Close)
 	site := &failureSite{dir: dir, words: strings.NewReplacer(
+		"{registry}", registry.URL,
 		"{cluster}", "--bootstrap-server "+broker, "{broker}", broker, "{sasl}", n.Addr("SASL_PLAINTEXT").String(),
 		"{zookeeper}", embed.ZooKeeper(t).Addr(), "{dead}", dead, "{deadPort}", dead[strings.LastIndex(dead, ":")+1:],
 		"{site}", filepath.ToSlash(dir), "{login}", "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n"+login,

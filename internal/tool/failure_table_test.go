@@ -133,6 +133,13 @@ func recordFailures() []failureRow {
 				"You need Write on the topic orders"),
 			fails("{cluster}", "a topic is required")),
 		client("consume", "orders --to-end {cluster}", fails("ordres --to-end {cluster}", noTopic)),
+		{
+			tool:       "schemas",
+			noServer:   fails("list --schema-registry http://{dead}", noAnswer),
+			unreadable: cannotRead("check s {unreadable} --schema-registry {registry}"),
+			misspelled: fails("lsit --schema-registry {registry}", "lsit"),
+			denied:     fails("list --schema-registry {registry}", refusal),
+		},
 		client("kafka-console-producer", "--topic orders {cluster}", fails("--topic ordres {cluster}"+brief, noTopic)),
 		client("kafka-console-consumer", "--topic orders --from-beginning --timeout-ms {wait} {cluster}",
 			fails("--topic orders --from-the-start {cluster}", "from-the-start"),

@@ -194,7 +194,8 @@ func (c *change) putTrust() error {
 		return nil
 	}
 	admin, _ := c.settings(adminFile) // The operator may have taken it away.
-	return c.update(adminFile, append(c.Cluster.ClientSettings(forClients), c.Cluster.RegistrySettings(admin)...))
+	settings := append(c.Cluster.ClientSettings(forClients), c.Cluster.RegistrySettings(admin)...)
+	return c.update(adminFile, settings)
 }
 
 func (c *change) renew() error {
