@@ -70,7 +70,7 @@ var importRules = []rule{
 	{dir: "internal/core/acl", ours: coreBase, std: append([]string{"net/netip"}, pureStd...)},
 	{dir: "internal/core/setup", ours: coreBase, std: append([]string{"net/netip"}, pureStd...)},
 	{dir: "internal/core/rights", ours: coreBaseAnd("internal/core/acl"), std: pureStd},
-	{dir: "internal/core/desired", ours: coreBaseAnd("internal/core/acl", "internal/core/rights"), std: pureStd},
+	{dir: "internal/core/desired", ours: coreBaseAnd("internal/core/acl", "internal/core/meta", "internal/core/rights"), std: pureStd},
 	{dir: "internal/core/meta", ours: coreBaseAnd("internal/core/acl", "internal/core/quota"), std: pureStd},
 	{dir: "internal/core/group", ours: coreBaseAnd("internal/core/meta", "internal/core/spread", "internal/core/streams"), std: pureStd},
 	{dir: "internal/core/streams", ours: coreBaseAnd("internal/core/spread"), std: pureStd},

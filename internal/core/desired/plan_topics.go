@@ -1,0 +1,201 @@
+package desired
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/core/meta"
+)
+
+// TopicChange is all that changes about one topic.
+type TopicChange struct {
+	Outline
+	Entry *Topic
+
+	Set   map[string]string // the settings to write; for a new topic, all of them
+	Unset []string          // the settings to remove
+	// AddedPartitions and ChangesReplicas are for an existing topic. The new numbers are in Entry.
+	AddedPartitions int
+	ChangesReplicas bool
+}
+
+// IsInternal reports whether the cluster keeps its own state in a topic. No plan changes such a topic, and no
+// export holds it.
+func IsInternal(topic string) bool { return meta.IsClusterTopic(topic) || topic == "__cluster_metadata" }
+
+func (p *planner) planTopic(t *Topic) {
+	c := &TopicChange{
+		Outline: Outline{Kind: "topic", Name: t.Name, Place: t.Place, Action: Change},
+		Entry:   t, Set: map[string]string{},
+	}
+	live := p.cluster.Topics[t.Name]
+	switch {
+	case t.Delete && live == nil:
+		return
+	case t.Delete:
+		p.deleteTopic(c, live)
+	case live == nil:
+		p.createTopic(c)
+	default:
+		p.comparePartitions(c, live)
+		p.compareReplicas(c, live)
+		p.compareSettings(c, live)
+	}
+	switch {
+	case len(c.Details) == 0:
+	case IsInternal(t.Name):
+		p.refusef(&c.Outline, "it is one of the cluster's internal topics, which files cannot create, change or delete")
+	default:
+		p.Topics = append(p.Topics, c)
+	}
+}
+
+func (p *planner) deleteTopic(c *TopicChange, live *LiveTopic) {
+	c.Action = Delete
+	c.addf(Mark{Deletion, "all its records are destroyed"}, "partitions: %d", len(live.Partitions))
+	switch rules := p.cluster.Rules; {
+	case rules.ForbidsDeletion:
+		p.refusef(&c.Outline, "the cluster deletes no topics, because delete.topic.enable is false")
+	case rules.Protects != nil && rules.Protects(c.Name):
+		p.refusef(&c.Outline, "it cannot be deleted, because kalda.topic.rules.protected.pattern matches it")
+	case live.Allowed.Lacks(acl.Delete):
+		p.Denials = append(p.Denials, c.Remarkf("you need the right delete on this topic"))
+	}
+}
+
+func (p *planner) createTopic(c *TopicChange) {
+	t := c.Entry
+	c.Action = Create
+	// A broker checks this only against the topics that exist.
+	collisionKey := strings.ReplaceAll(t.Name, ".", "_")
+	if other := p.newTopics[collisionKey]; other != nil {
+		p.refusef(&c.Outline, "it collides with %s at %s, because Kafka takes . and _ for the same", other.Name, other.Place)
+	}
+	p.newTopics[collisionKey] = t
+	c.addf(Mark{}, "partitions: %s", numberOrDefault(int(t.Partitions)))
+	c.addf(Mark{}, "replicas: %s", numberOrDefault(int(t.ReplicationFactor)))
+	for _, key := range slices.Sorted(maps.Keys(t.Config)) {
+		if !IsKept(key) {
+			c.Set[key] = t.Config[key]
+			c.addf(Mark{}, "%s: %s", key, Readable(key, t.Config[key]))
+		}
+	}
+	if minISR, _ := strconv.Atoi(t.Config[keyMinISR]); t.ReplicationFactor > 0 && minISR > int(t.ReplicationFactor) {
+		p.notef(&c.Outline, "%s is above its replicas, so older brokers refuse every write with acks=all", keyMinISR)
+	}
+}
+
+func numberOrDefault(n int) string {
+	if n == 0 {
+		return "the cluster's default"
+	}
+	return strconv.Itoa(n)
+}
+
+func (p *planner) comparePartitions(c *TopicChange, live *LiveTopic) {
+	has, wanted := len(live.Partitions), int(c.Entry.Partitions)
+	switch {
+	case wanted == 0 || wanted == has:
+	case wanted < has:
+		p.refusef(&c.Outline, "it has %d partitions, and Kafka cannot lower that to %d", has, wanted)
+	default:
+		c.AddedPartitions = wanted - has
+		c.addf(Mark{Remap, "keys go to other partitions, which breaks their order"}, "partitions: %d -> %d", has, wanted)
+	}
+}
+
+func (p *planner) compareReplicas(c *TopicChange, live *LiveTopic) {
+	wanted := int(c.Entry.ReplicationFactor)
+	if wanted == 0 {
+		return
+	}
+	var counts []int // of the partitions that must change
+	mayBeMoving := false
+	for _, part := range live.Partitions {
+		switch {
+		case len(part.Replicas) == wanted:
+		case p.cluster.HidesMoves && part.looksLikeMoveTo(wanted):
+			mayBeMoving = true
+		default:
+			counts = append(counts, len(part.Replicas))
+		}
+	}
+	if mayBeMoving {
+		p.notef(&c.Outline, "its replicas were not compared, because it seems to be moving between brokers")
+	}
+	if len(counts) == 0 {
+		return
+	}
+	c.ChangesReplicas = true
+	fewest, most := slices.Min(counts), slices.Max(counts)
+	var mark Mark
+	if most > wanted {
+		mark = Mark{DataLoss, "copies of the records are deleted"}
+	}
+	if fewest == most {
+		c.addf(mark, "replicas: %d -> %d", most, wanted)
+	} else {
+		c.addf(mark, "replicas: %d to %d -> %d", fewest, most, wanted)
+	}
+	p.checkReplicas(c, live, most > wanted)
+}
+
+// looksLikeMoveTo reports whether the partition has more replicas than wanted, and some are not in sync. That
+// is all that a caller without rights on the cluster sees of a reassignment.
+func (p Partition) looksLikeMoveTo(wanted int) bool {
+	return len(p.Replicas) > wanted && len(p.InSync) < len(p.Replicas)
+}
+
+// checkReplicas foresees the controller's answer, because no request tries a reassignment out.
+func (p *planner) checkReplicas(c *TopicChange, live *LiveTopic, isLowered bool) {
+	wanted := int(c.Entry.ReplicationFactor)
+	p.requireOnCluster(&c.Outline, acl.Alter, "change the number of replicas")
+	if _, err := NewPlacer(p.cluster.Brokers).Moves(live, wanted); err != nil {
+		p.refusef(&c.Outline, "%v", err)
+	}
+	if !isLowered {
+		return
+	}
+	if least := p.cluster.Rules.MinReplicas; wanted < least {
+		p.refusef(&c.Outline, "the cluster's kalda.topic.rules ask for at least %d replicas", least)
+	}
+	after, _ := valueAfter(c.Entry, live, keyMinISR)
+	if minISR, _ := strconv.Atoi(after); minISR > wanted {
+		c.addf(Mark{Access, "writes with acks=all can fail"}, "%s: %d is above the replicas", keyMinISR, minISR)
+	}
+}
+
+func (p *planner) compareSettings(c *TopicChange, live *LiveTopic) {
+	keys := slices.AppendSeq(slices.Collect(maps.Keys(c.Entry.Config)), maps.Keys(live.Settings))
+	slices.Sort(keys)
+	for _, key := range slices.Compact(keys) {
+		has := live.Settings[key]
+		wanted, isWanted := c.Entry.Config[key]
+		switch {
+		case IsKept(key), !isWanted && !has.IsOwn:
+		case has.IsOwn && has.IsSecret:
+			if isWanted {
+				p.notef(&c.Outline, "%s stays as it is, because the broker does not show its value", key)
+			}
+		case !isWanted:
+			c.Unset = append(c.Unset, key)
+			c.addf(markSetting(c.Entry, live, key), "%s: %s -> %s", key, Readable(key, has.Value), inheritedText(key, has.Inherited))
+		case !has.IsOwn:
+			c.Set[key] = wanted
+			c.addf(markSetting(c.Entry, live, key), "%s: %s -> %s", key, inheritedText(key, &has.Value), Readable(key, wanted))
+		case !isSameValue(key, has.Value, wanted):
+			c.Set[key] = wanted
+			c.addf(markSetting(c.Entry, live, key), "%s: %s -> %s", key, Readable(key, has.Value), Readable(key, wanted))
+		}
+	}
+}
+
+func inheritedText(key string, value *string) string {
+	if value == nil || *value == "" {
+		return "the cluster's default"
+	}
+	return "the cluster's default of " + Readable(key, *value)
+}
