@@ -63,6 +63,9 @@ func listenerOf(name string, listeners []string) (found string) {
 // TopicKey looks up a topic key, and returns nil if it is unknown.
 func TopicKey(name string) *Key { return schema.Find(topicKeys, name) }
 
+// NearestTopicKey returns the topic key that a misspelt name most likely means, or "".
+func NearestTopicKey(name string) string { return schema.Nearest(name, []*[]Key{&topicKeys}) }
+
 // GroupKey looks up a group key, and returns nil if it is unknown.
 func GroupKey(name string) *Key { return schema.Find(groupKeys, name) }
 

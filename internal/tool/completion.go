@@ -151,6 +151,7 @@ func unlistedWords(tool string) []string {
 		"zkServer":               "--config " + actions,
 		"zkSnapShotToolkit":      "--config -d -json",
 		"zkTxnLogToolkit":        "--config",
+		"users":                  "create list grant revoke rotate delete",
 		"zookeeper-server-start": "-daemon",
 		"zookeeper-shell":        "-zk-tls-config-file",
 	}[tool])

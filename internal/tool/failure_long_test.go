@@ -93,6 +93,7 @@ func failureSiteFiles() map[string]string {
 		"zoo.cfg":                 "dataDir={site}/zookeeper\nclientPortAddress=127.0.0.1\nclientPort={deadPort}",
 		"jaas.conf": "Client { org.apache.zookeeper.server.auth.DigestLoginModule required " +
 			`username="guest" password="pw"; };`,
+		"topics.yaml":      "topics: {orders: }",
 		"orders.json":      partition("orders", `"offset":0`),
 		"ordres.json":      partition("ordres", `"offset":0`),
 		"beyond.json":      partition("orders", `"offset":99`),

@@ -225,6 +225,8 @@ func accessFailures() []failureRow {
 	return []failureRow{
 		client("users", "create shop {cluster}", fails("delete shpo {cluster}", "shpo"),
 			fails("craete shop {cluster}", "craete")),
+		client("apply", "topics.yaml --execute {cluster}", fails("topcis.yaml {cluster}", "topcis")),
+		client("export", "{cluster}", fails("--only topcis {cluster}", "topcis")),
 		client("kafka-acls", "--add --allow-principal User:u --topic orders {cluster}",
 			fails("--add --allow-principal User:u --operation Raed --topic orders {cluster}", "only supports operations")),
 		client("kafka-acls", "--remove --force --topic orders {cluster}",

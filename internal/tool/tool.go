@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalda/kalda/internal/format/apachescript"
 	"github.com/kalda/kalda/internal/tool/admin"
+	"github.com/kalda/kalda/internal/tool/apply"
 	"github.com/kalda/kalda/internal/tool/backup"
 	"github.com/kalda/kalda/internal/tool/balance"
 	"github.com/kalda/kalda/internal/tool/canstop"
@@ -206,6 +207,8 @@ func recordTools() []Tool {
 func topicTools() []Tool {
 	return []Tool{
 		{"kafka-topics", "create, list, describe, alter and delete topics", admin.Topics},
+		{"apply", "compare topics and users in files with the cluster, and make the changes", apply.Apply},
+		{"export", "print the cluster's topics and users as a file for apply", apply.Export},
 		{
 			"kafka-configs", "show and change the configuration of topics, brokers, groups, users and clients",
 			admin.Configs,
@@ -228,7 +231,7 @@ func topicTools() []Tool {
 
 func accessTools() []Tool {
 	return []Tool{
-		{"users", "create, list, rotate and delete logins, with their ACLs and client files", users.Run},
+		{"users", "create, list, rotate and delete logins; grant and revoke their rights", users.Run},
 		{"kafka-acls", "list, add and remove ACLs", admin.ACLs},
 		{"kafka-delegation-tokens", "create, renew, expire and list delegation tokens", admin.DelegationTokens},
 		{"zookeeper-security-migration", "secure or unsecure the ACLs of a Kafka cluster's znodes", kafkazk.SecurityMigration},

@@ -60,6 +60,9 @@ type Partition struct {
 	IsMoving bool
 }
 
+// MayBeMoving reports whether some replica is not in sync. That is all that Metadata shows of a reassignment.
+func (p Partition) MayBeMoving() bool { return len(p.InSync) < len(p.Replicas) }
+
 // Setting is the value that a topic has for one key.
 type Setting struct {
 	Value    string // in effect now, in the same form as the values of Topic.Config

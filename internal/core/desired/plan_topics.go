@@ -24,7 +24,9 @@ type TopicChange struct {
 
 // IsInternal reports whether the cluster keeps its own state in a topic. No plan changes such a topic, and no
 // export holds it.
-func IsInternal(topic string) bool { return meta.IsClusterTopic(topic) || topic == "__cluster_metadata" }
+func IsInternal(topic string) bool {
+	return meta.IsClusterTopic(topic) || topic == "__cluster_metadata"
+}
 
 func (p *planner) planTopic(t *Topic) {
 	c := &TopicChange{
@@ -117,7 +119,7 @@ func (p *planner) compareReplicas(c *TopicChange, live *LiveTopic) {
 	for _, part := range live.Partitions {
 		switch {
 		case len(part.Replicas) == wanted:
-		case p.cluster.HidesMoves && part.looksLikeMoveTo(wanted):
+		case p.cluster.HidesMoves && len(part.Replicas) > wanted && part.MayBeMoving():
 			mayBeMoving = true
 		default:
 			counts = append(counts, len(part.Replicas))
@@ -141,12 +143,6 @@ func (p *planner) compareReplicas(c *TopicChange, live *LiveTopic) {
 		c.addf(mark, "replicas: %d to %d -> %d", fewest, most, wanted)
 	}
 	p.checkReplicas(c, live, most > wanted)
-}
-
-// looksLikeMoveTo reports whether the partition has more replicas than wanted, and some are not in sync. That
-// is all that a caller without rights on the cluster sees of a reassignment.
-func (p Partition) looksLikeMoveTo(wanted int) bool {
-	return len(p.Replicas) > wanted && len(p.InSync) < len(p.Replicas)
 }
 
 // checkReplicas foresees the controller's answer, because no request tries a reassignment out.

@@ -56,8 +56,8 @@ func readsOnly(tool, subcommand string, o *opt.Options, profile map[string]strin
 	}
 	is := func(actions ...string) bool { return slices.Contains(actions, word) }
 	switch strings.TrimPrefix(tool, "kafka-") {
-	case "backup", "broker-api-versions", "can-stop", "clients", "completion", "doctor", "get-offsets", "groups",
-		"lag", "log-dirs", "replica-verification":
+	case "backup", "broker-api-versions", "can-stop", "clients", "completion", "doctor", "export", "get-offsets",
+		"groups", "lag", "log-dirs", "replica-verification":
 		return true
 	case "acls", "client-metrics", "configs", "delegation-tokens", "topics":
 		return o.Has("list", "describe") && !o.Has("add", "remove")
@@ -67,7 +67,7 @@ func readsOnly(tool, subcommand string, o *opt.Options, profile map[string]strin
 		return !o.Has("group") && !setsProperty(o, "group.id") && profile["group.id"] == ""
 	case "consumer-groups", "share-groups", "streams-groups":
 		return o.Has("list", "describe", "validate-regex") || o.Has("reset-offsets") && !o.Has("execute")
-	case "balance":
+	case "apply", "balance":
 		return !o.Has("execute")
 	case "decommission", "streams-application-reset":
 		return o.Has("dry-run")

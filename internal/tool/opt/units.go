@@ -99,3 +99,11 @@ func SettingValue(key, value string) string {
 	}
 	return value
 }
+
+// MayMeanMonths reports whether a retention such as 6m is so short that it may have been meant in months.
+func MayMeanMonths(value string) bool {
+	const maxMonths = 24
+	number, hasUnit := strings.CutSuffix(value, "m")
+	n, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
+	return hasUnit && err == nil && n <= maxMonths
+}

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/core/rights"
 	"github.com/kalda/kalda/internal/query/kafkaquery"
 	"github.com/kalda/kalda/internal/tool/java"
 	"github.com/kalda/kalda/internal/tool/opt"
@@ -31,19 +30,19 @@ func (c *command) create(ctx context.Context) error {
 		return err
 	}
 	grants := toUserACLs(requested.ACLs())
-	mechanism := strings.ToUpper(c.options.ValueOr("mechanism", c.defaultMechanism()))
+	mechanism := strings.ToUpper(c.options.ValueOr("mechanism", c.caller().DefaultMechanism()))
 	if _, known := mechanisms[mechanism]; !known {
 		return opt.Errorf("--mechanism must be SCRAM-SHA-256 or SCRAM-SHA-512")
 	}
 	user := c.before.Find(c.name)
 	if len(user.Mechanisms) > 0 {
-		return fmt.Errorf("the user %s exists; `kalda users rotate` replaces its password, and `kalda acls` changes its rights", c.name)
+		return fmt.Errorf("the user %s exists; `kalda users rotate` replaces its password, and `kalda users grant` and `revoke` change its rights", c.name)
 	}
 	if !c.before.ACLsEnabled {
 		grants = nil
 	}
 	err = c.withClientFile(ctx, mechanism, func() error {
-		if err := c.grant(ctx, grants); err != nil {
+		if err := c.addACLs(ctx, grants); err != nil {
 			return fmt.Errorf("cannot add the ACLs: %w", err)
 		}
 		return c.storePassword(ctx, mechanism)
@@ -58,13 +57,8 @@ func (c *command) create(ctx context.Context) error {
 	if len(earlier) > 0 {
 		fmt.Fprintf(c.Err, "Warning: earlier ACLs for this name apply too: %s.\n", describeACLs(earlier))
 	}
-	for _, g := range grants {
-		stem, hasDot := strings.CutSuffix(g.Name, ".")
-		isLikeRegexp := hasDot && (strings.HasSuffix(stem, "-") || strings.HasSuffix(stem, "_"))
-		if isLikeRegexp && g.PatternType == kmsg.ACLResourcePatternTypePrefixed {
-			c.Warnf("'%s*' is a prefix here, and no regular expression. For the names that begin with %s, write '%[2]s*'.",
-				g.Name, stem)
-		}
+	if c.before.ACLsEnabled {
+		c.warnOfRegexps(requested)
 	}
 	if c.before.ACLsEnabled && c.options.Has("consume") && !c.options.Has("group") {
 		fmt.Fprintln(c.Err, "Warning: without --group, the user cannot join a consumer group or commit offsets.")
@@ -72,31 +66,7 @@ func (c *command) create(ctx context.Context) error {
 	return nil
 }
 
-// requestedRights returns the rights that the options name.
-func requestedRights(o *opt.Options) (set rights.Set, _ error) {
-	for _, kind := range rights.Kinds() {
-		set.Add(kind, o.AllValues(kind.String())...)
-	}
-	for _, right := range set.Rights {
-		if err := right.Check(); err != nil {
-			return set, opt.Errorf("--%s %v; repeat the option for several", right.Kind, err)
-		}
-	}
-	return set, nil
-}
-
-func toUserACLs(acls []rights.ACL) (converted []kafkaquery.UserACL) {
-	for _, a := range acls {
-		converted = append(converted, kafkaquery.UserACL{
-			Permission: kmsg.ACLPermissionType(a.Permission), Operation: kmsg.ACLOperation(a.Operation), Host: a.Host,
-			ResourceType: kmsg.ACLResourceType(a.Resource), Name: a.Name,
-			PatternType: kmsg.ACLResourcePatternType(a.Type),
-		})
-	}
-	return converted
-}
-
-func (c *command) grant(ctx context.Context, grants []kafkaquery.UserACL) error {
+func (c *command) addACLs(ctx context.Context, grants []kafkaquery.UserACL) error {
 	if len(grants) == 0 {
 		return nil
 	}
@@ -126,7 +96,7 @@ func (c *command) rotate(ctx context.Context) error {
 		return fmt.Errorf("the user %s has no SCRAM login", c.name)
 	}
 	// The caller's own mechanism changes last, because a new connection may need the old password until then.
-	if stored[0] == c.defaultMechanism() {
+	if stored[0] == c.caller().DefaultMechanism() {
 		slices.Reverse(stored)
 	}
 	err := c.withClientFile(ctx, stored[len(stored)-1], func() error { return c.storePassword(ctx, stored...) })
@@ -156,7 +126,12 @@ func (c *command) delete(ctx context.Context) error {
 		}
 	}
 	if c.before.ACLsEnabled {
-		if err := c.revoke(ctx); err != nil {
+		allGrants := kmsg.DeleteACLsRequestFilter{
+			Principal: new("User:" + c.name), PermissionType: kmsg.ACLPermissionTypeAllow,
+			ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
+			Operation: kmsg.ACLOperationAny,
+		}
+		if err := c.removeACLs(ctx, allGrants); err != nil {
 			return fmt.Errorf("the login is gone, but its ACLs remain, so run the command again: %w", err)
 		}
 	}
@@ -172,13 +147,9 @@ func (c *command) delete(ctx context.Context) error {
 
 func isGrant(a kafkaquery.UserACL) bool { return a.Permission == kmsg.ACLPermissionTypeAllow }
 
-func (c *command) revoke(ctx context.Context) error {
+func (c *command) removeACLs(ctx context.Context, filters ...kmsg.DeleteACLsRequestFilter) error {
 	req := kmsg.NewPtrDeleteACLsRequest()
-	req.Filters = []kmsg.DeleteACLsRequestFilter{{
-		Principal: new("User:" + c.name), PermissionType: kmsg.ACLPermissionTypeAllow,
-		ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
-		Operation: kmsg.ACLOperationAny,
-	}}
+	req.Filters = filters
 	resp, err := req.RequestWith(ctx, c.client)
 	if err != nil {
 		return err

@@ -25,6 +25,7 @@ import (
 const (
 	hostCheckKey       = "ssl.endpoint.identification.algorithm"
 	authoritiesFileKey = "ssl.ca.location" // librdkafka's
+	fileHeader         = "# This file holds a password. Keep it private.\n"
 )
 
 // clientFile is what a user needs to connect. Of the caller's settings it has only the address and the
@@ -41,7 +42,7 @@ type clientFile struct {
 // withClientFile writes the client file, calls change to make it valid, and waits until it works.
 // The file comes first, so that a full disk or a lost response cannot leave a password that nobody knows.
 func (c *command) withClientFile(ctx context.Context, mechanism string, change func() error) error {
-	file, err := c.newClientFile(mechanism)
+	file, err := c.caller().newClientFile(c.name, c.password, mechanism)
 	if err != nil {
 		return err
 	}
@@ -75,20 +76,16 @@ func (c *command) withdrawClientFile(cause error) error {
 	return fmt.Errorf("%w\nDiscard the new client file", cause)
 }
 
-func (c *command) ownProtocol() string {
-	return strings.ToUpper(strings.TrimSpace(c.props["security.protocol"]))
-}
-
-func (c *command) newClientFile(mechanism string) (*clientFile, error) {
-	own := func(key string) string { return strings.TrimSpace(c.props[key]) }
+func (c Caller) newClientFile(user, password, mechanism string) (*clientFile, error) {
+	own := func(key string) string { return strings.TrimSpace(c.Props[key]) }
 	servers, err := kclient.ParseBootstrapServers(own("bootstrap.servers"))
 	if err != nil {
 		return nil, err
 	}
 	file := &clientFile{
-		servers: strings.Join(servers, ","), user: c.name, password: c.password, mechanism: mechanism,
-		usesTLS:        strings.HasSuffix(c.ownProtocol(), "SSL"),
-		skipsHostCheck: strings.TrimSpace(c.props.Get(hostCheckKey, "https")) == "",
+		servers: strings.Join(servers, ","), user: user, password: password, mechanism: mechanism,
+		usesTLS:        strings.HasSuffix(c.protocol(), "SSL"),
+		skipsHostCheck: strings.TrimSpace(c.Props.Get(hostCheckKey, "https")) == "",
 	}
 	store := certs.Store{
 		Type: cmp.Or(own("ssl.truststore.type"), "JKS"), Path: own("ssl.truststore.location"),
@@ -117,7 +114,6 @@ func onOneLine(text []byte) string { return strings.Join(strings.Fields(string(t
 
 // render returns the file's text in the format that the options ask for.
 func (c *command) render(file *clientFile) (string, error) {
-	const header = "# This file holds a password. Keep it private.\n"
 	format := c.options.ValueOr("format", "java")
 	namesOtherFile := strings.EqualFold(format, "librdkafka") && len(file.authorities) > 0
 	if c.options.Has("client-dir") && !namesOtherFile {
@@ -125,10 +121,10 @@ func (c *command) render(file *clientFile) (string, error) {
 	}
 	switch strings.ToLower(format) {
 	case "java":
-		return header + file.javaSettings().JavaFile(), nil
+		return fileHeader + file.javaSettings().JavaFile(), nil
 	case "librdkafka":
 		text, err := c.renderForLibrdkafka(file)
-		return header + text, err
+		return fileHeader + text, err
 	default:
 		return "", opt.Errorf("--format must be java or librdkafka, not %q", format)
 	}

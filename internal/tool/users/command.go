@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,11 +25,13 @@ import (
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
-const about = `Usage: kalda users create|rotate|delete NAME [options]
+const about = `Usage: kalda users create|grant|revoke|rotate|delete NAME [options]
        kalda users list [NAME] [--json]
 
   create  makes a SCRAM login with a random password, grants the rights, and prints a client file
   list    shows the logins and their rights
+  grant   adds rights
+  revoke  takes rights away
   rotate  replaces the password at once, and prints a new client file
   delete  removes the login and the ACLs that allow it something
 
@@ -36,12 +39,17 @@ A topic, group or transactional id that ends in * is a prefix.
 
   kalda users create shop --produce 'orders-*' --consume payments --group shop --output shop.properties`
 
+// settingsTimeout limits the wait for a broker's settings, which only add to a list.
+const settingsTimeout = 3 * time.Second
+
 func actionFlags() []opt.Flag {
 	return []opt.Flag{
 		opt.Values("produce", "topic", "Allow writing to this topic; repeatable."),
 		opt.Values("consume", "topic", "Allow reading this topic; repeatable."),
 		opt.Values("group", "id", "Allow joining this group and committing its offsets; repeatable."),
 		opt.Values("transactional-id", "id", "Allow transactions with this id; repeatable."),
+		opt.Values("create", "topic", "Allow creating this topic and seeing its settings; repeatable."),
+		opt.Values("manage", "topic", "Allow creating, changing and deleting this topic; repeatable."),
 		opt.Value("mechanism", "name", "SCRAM-SHA-256 or SCRAM-SHA-512 (default: your own, or else the latter)."),
 		opt.Value("format", "client", "The kind of client file: java (the default) or librdkafka."),
 		opt.Value("output", "file", "Write the client file to this new file, which only you can read.").WithShort("o"),
@@ -58,9 +66,9 @@ type action struct {
 }
 
 var actions = map[string]action{
-	"create": {(*command).create, []string{
-		"produce", "consume", "group", "transactional-id", "mechanism", "format", "output", "client-dir", "stdin",
-	}},
+	"create": {(*command).create, append(rightFlags(), "mechanism", "format", "output", "client-dir", "stdin")},
+	"grant":  {(*command).grant, rightFlags()},
+	"revoke": {(*command).revoke, rightFlags()},
 	"list":   {(*command).list, []string{"json"}},
 	"rotate": {(*command).rotate, []string{"format", "output", "client-dir", "stdin"}},
 	"delete": {(*command).delete, nil},
@@ -153,7 +161,7 @@ func (c *command) parseAction() (action, error) {
 	chosen, known := actions[verb]
 	switch {
 	case !known:
-		return chosen, opt.Errorf("expected create, list, rotate or delete, but got %q", verb)
+		return chosen, opt.Errorf("expected create, list, grant, revoke, rotate or delete, but got %q", verb)
 	case len(names) > 1: // The extra argument may be a password, so the message does not repeat it.
 		return chosen, opt.Errorf("%s takes one name, and an option takes one value", verb)
 	case verb != "list" && (c.name == "" || c.name == "*"):
@@ -179,7 +187,7 @@ func (c *command) existingUser() (kafkaquery.User, error) {
 	return user, nil
 }
 
-func (c *command) list(context.Context) error {
+func (c *command) list(ctx context.Context) error {
 	list := c.before
 	if c.name != "" {
 		user, err := c.existingUser()
@@ -192,21 +200,43 @@ func (c *command) list(context.Context) error {
 	if c.options.Has("json") {
 		return c.PrintJSON(usersAsJSON(list.Users))
 	}
-	caller := ""
-	if strings.HasPrefix(c.ownProtocol(), "SASL_") {
-		caller = c.caller()
-	}
+	superUsers := c.superUsers(ctx)
 	table := tabwriter.NewWriter(c.Out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "USER\tLOGIN\tACLS")
 	for _, u := range list.Users {
 		login := cmp.Or(strings.Join(u.Mechanisms, ","), "-")
 		acls := describeACLs(u.ACLs)
-		if u.Name == caller && c.before.ShowsSuperUser(u.Name) {
+		switch {
+		case superUsers[u.Name] && len(u.ACLs) == 0:
 			acls += " needed: a super user"
+		case superUsers[u.Name]:
+			acls += "; none needed: a super user"
 		}
 		fmt.Fprintf(table, "%s\t%s\t%s\n", printable.Line(u.Name), login, acls)
 	}
 	return table.Flush()
+}
+
+// superUsers returns the names of those who are known to be super users. Kalda's brokers show super.users to
+// a caller who may see their settings. Apache's hide it, so there only the caller itself can be known.
+func (c *command) superUsers(ctx context.Context) map[string]bool {
+	names := map[string]bool{}
+	if !c.before.ACLsEnabled || len(c.brokers) == 0 {
+		return names
+	}
+	if caller := c.caller(); caller.UsesSASL() && c.before.ShowsSuperUser(caller.Name()) {
+		names[caller.Name()] = true
+	}
+	const key = "super.users"
+	ctx, cancel := context.WithTimeout(ctx, settingsTimeout)
+	defer cancel()
+	settings, _ := kclient.BrokerSettings(ctx, c.client, c.brokers[0].NodeID, key) // The list is right without them.
+	for principal := range strings.SplitSeq(settings[key], ";") {
+		if name, isUser := strings.CutPrefix(strings.TrimSpace(principal), "User:"); isUser {
+			names[name] = true
+		}
+	}
+	return names
 }
 
 // usersAsJSON names the fields of an ACL as `kalda acls --list --json` does.

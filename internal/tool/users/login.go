@@ -21,9 +21,7 @@ import (
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/format/textfile"
 	"github.com/kalda/kalda/internal/query/kafkaquery"
-	"github.com/kalda/kalda/internal/security/jaas"
 	"github.com/kalda/kalda/internal/tool/kclient"
-	"github.com/kalda/kalda/internal/tool/startscript"
 )
 
 const (
@@ -45,33 +43,10 @@ var (
 	})
 )
 
-func (c *command) defaultMechanism() string {
-	own := strings.TrimSpace(c.props["sasl.mechanism"])
-	if _, isSCRAM := mechanisms[own]; isSCRAM {
-		return own
-	}
-	return "SCRAM-SHA-512"
-}
-
-// systemProperties returns the -D flags of KAFKA_OPTS, which the connection has already validated.
-func (c *command) systemProperties() map[string]string {
-	jvm, _ := startscript.KafkaTool.Read(c.Getenv)
-	return jvm.Properties()
-}
+func (c *command) caller() Caller { return Caller{Env: c.Env, Props: c.props} }
 
 // isCaller reports whether the command has logged in as the user whom it changes.
-func (c *command) isCaller() bool { return c.caller() == c.name }
-
-// caller returns the name with which the command has logged in, or "".
-func (c *command) caller() string {
-	modules, _ := jaas.ParseInline(c.props["sasl.jaas.config"])
-	if len(modules) == 0 {
-		file, _ := jaas.FromProperties(c.systemProperties())
-		modules = file["KafkaClient"]
-	}
-	caller, _ := jaas.Credentials(modules)
-	return caller
-}
+func (c *command) isCaller() bool { return c.caller().Name() == c.name }
 
 func (c *command) newPassword() (string, error) {
 	if !c.options.Has("stdin") {
@@ -98,13 +73,18 @@ func (c *command) readSecret() ([]byte, error) {
 	return io.ReadAll(io.LimitReader(c.In, maxPasswordInput))
 }
 
+// Mechanism returns the protocol's number for a mechanism such as SCRAM-SHA-512.
+func Mechanism(name string) kadm.ScramMechanism { return mechanisms[name] }
+
+// NewLogin returns the change that stores a password for one mechanism.
+func NewLogin(user, mechanism, password string) kadm.UpsertSCRAM {
+	return kadm.UpsertSCRAM{User: user, Mechanism: mechanisms[mechanism], Iterations: iterations, Password: password}
+}
+
 // storePassword sends one request for each mechanism, because a request may name a user only once.
 func (c *command) storePassword(ctx context.Context, names ...string) error {
 	for _, name := range names {
-		login := kadm.UpsertSCRAM{
-			User: c.name, Mechanism: mechanisms[name], Iterations: iterations, Password: c.password,
-		}
-		err := c.alterLogin(ctx, nil, []kadm.UpsertSCRAM{login})
+		err := c.alterLogin(ctx, nil, []kadm.UpsertSCRAM{NewLogin(c.name, name, c.password)})
 		if !errors.Is(err, kerr.ClusterAuthorizationFailed) {
 			c.passwordMayBeStored = true
 		}
@@ -133,7 +113,7 @@ func (c *command) awaitLogin(ctx context.Context, file *clientFile) {
 	if !c.isCaller() {
 		c.awaitUser(ctx, func(u kafkaquery.User) bool { return len(u.Mechanisms) > 0 })
 	}
-	if !strings.HasPrefix(c.ownProtocol(), "SASL_") {
+	if !c.caller().UsesSASL() {
 		fmt.Fprintln(c.Err, "Warning: you are connected without SASL. Set the file's bootstrap.servers and "+
 			"security.protocol to those of a listener with SCRAM.")
 		return
