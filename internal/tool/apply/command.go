@@ -41,6 +41,7 @@ func applySpec() *opt.Spec {
 			{Name: "check", Help: "Exit with 2 if there are differences."},
 			opt.Values("allow", "kinds", "Consent to marked changes: some of delete,data-loss,remap,access, or all."),
 			opt.Value("credentials", "folder", "Write each new user's client file into this folder."),
+			opt.Target("strimzi-cluster", "[namespace/]name", "Of Strimzi's KafkaTopics and KafkaUsers, read only those for this cluster."),
 			{Name: "schema", Help: "Print the JSON Schema of the files, for editors."},
 		}, connectionFlags()...),
 	}
@@ -79,7 +80,7 @@ func apply(env *cli.Env, o *opt.Options) (differs bool, _ error) {
 	if err != nil {
 		return false, err
 	}
-	state, found := manifest.Read(o.Positional, env.In)
+	state, found := manifest.ReadForCluster(o.Positional, env.In, o.ValueOr("strimzi-cluster", ""))
 	if err := report(env, found); err != nil {
 		return false, err
 	}
@@ -109,6 +110,8 @@ func checkOptions(o *opt.Options) (allowed desired.Risks, _ error) {
 		return 0, opt.Errorf("name at least one file or folder")
 	case o.Has("check") && o.Has("execute"):
 		return 0, opt.Errorf("--check changes nothing, so it cannot go with --execute")
+	case o.ValueOr("strimzi-cluster", ".") == "":
+		return 0, opt.Errorf("--strimzi-cluster needs a name")
 	case o.ValueOr("credentials", ".") == "":
 		return 0, opt.Errorf("--credentials needs the name of a folder")
 	}

@@ -27,11 +27,19 @@ type reader struct {
 	file       string // the name of the one that is being read
 	valuesLeft int    // of maxValues
 	hasSection bool   // Some document has the key topics or users, even if nothing is below it.
+
+	strimzi strimziCluster
 }
 
 // Read reads files and folders. The path "-" stands for stdin. The state is usable only if there are no errors.
 func Read(paths []string, stdin io.Reader) (*desired.State, desired.Findings) {
-	r := &reader{valuesLeft: maxValues}
+	return ReadForCluster(paths, stdin, "")
+}
+
+// ReadForCluster is Read, but skips those of Strimzi's resources that are not for one of its clusters, which
+// is given as [NAMESPACE/]NAME. An empty name skips none.
+func ReadForCluster(paths []string, stdin io.Reader, cluster string) (*desired.State, desired.Findings) {
+	r := &reader{valuesLeft: maxValues, strimzi: strimziCluster{chosen: cluster}}
 	for _, file := range findFiles(paths, &r.Findings) {
 		data, err := readFile(file, stdin)
 		if err != nil {
@@ -40,6 +48,7 @@ func Read(paths []string, stdin io.Reader) (*desired.State, desired.Findings) {
 		}
 		r.readContent(file, data)
 	}
+	r.checkChosenCluster(desired.Place{File: paths[0]})
 	r.state.Check(&r.Findings)
 	if len(r.Errors) == 0 && r.entries() == 0 && !r.hasSection {
 		r.Failf(desired.Place{File: paths[0]}, "no topic or user was found; a folder is searched for *.yaml, *.yml and *.json")
