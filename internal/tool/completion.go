@@ -145,7 +145,7 @@ func unlistedWords(tool string) []string {
 	return strings.Fields(map[string]string{
 		"completion":             "bash zsh",
 		"container":              "kafka zookeeper configure launch cub",
-		"kubernetes":             "kafka zookeeper before-upgrade after-upgrade",
+		"kubernetes":             "kafka zookeeper before-upgrade after-upgrade apply",
 		"mirror":                 "status promote failover",
 		"zkCleanup":              "--config -n",
 		"zkCli":                  "--config -server -timeout -r -client-configuration -waitforconnection --strict --json",

@@ -167,6 +167,7 @@ var wantRendered = map[string][]string{
 		"EXTERNAL://kafka-1.example.com:9094", "kind: PrometheusRule", "kind: PodMonitor", "kalda.json",
 		"- port: 9094\n      from: " + `[{"podSelector":{"matchLabels":{"team":"shop"}}}]`,
 	},
+	"apply":     {"name: kk-apply", "helm.sh/hook: post-install,post-upgrade\n", "--files=/mnt/apply", "name: teams"},
 	"zookeeper": {`"server=zookeeper tls=false clusterDomain=cluster.local replicas=3"`},
 }
 
@@ -185,6 +186,11 @@ var refusedValues = map[string]string{
 	`config={"log.dirs":"/tmp"}`:       "cannot set log.dirs",
 	`config={"a":9223372036854775807}`: "put it in quotes",
 	`server="zookeeper",replicas=4`:    "for ZooKeeper",
+
+	`apply.allow=["delete"]`:                  "need apply.configMap",
+	`apply={"configMap":"a","allow":["yes"]}`: "allow",
+	`apply.configMap="a",server="zookeeper"`:  "only to Kafka",
+	`apply.configMap="a",image.tag="0.5.0"`:   "0.6 or later",
 
 	`image.tag="0.4.0",tls.secret="tls",acls.enabled=true`:        "needs acls.nodeSubject",
 	`networkPolicy=false,networkPolicyPeers=[{"podSelector":{}}]`: "needs networkPolicy",

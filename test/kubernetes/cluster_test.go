@@ -29,6 +29,7 @@ var scenarios = map[string]func(*release){
 	"zookeeper-secure":   testSecureZooKeeper,
 	"pairs":              testPairsOnAPIServer,
 	"changes":            testChanges,
+	"apply":              testApply,
 	"rollout":            testRollout,
 	"unverified":         testUnverifiedNames,
 	"previous":           testPreviousRelease,

@@ -20,7 +20,8 @@ Usage: kalda kubernetes COMMAND [options] [key=value]...
   before-upgrade     refuse an unsafe change, drain the brokers that the upgrade removes,
                      and wait until the first pod can stop
   after-upgrade      unregister those brokers
-The last two take the settings of a Kafka client, or of a ZooKeeper server.`
+  apply              wait until all pods are ready, and run kalda apply --execute
+The last three take the settings of a Kafka client, or of a ZooKeeper server.`
 
 func newSpec() *opt.Spec {
 	return &opt.Spec{About: about, Flags: []opt.Flag{
@@ -48,6 +49,9 @@ func newSpec() *opt.Spec {
 		{Name: "raise-min-isr", Help: "Also replace a lower default that the cluster has stored."},
 		opt.Value("throttle", "bytes/s", "Maximum rate at which a broker sends or receives replicas during a drain."),
 		opt.Value("max-disk-percent", "percent", "How full a drain may make a disk."),
+		opt.Value("files", "folder", "A mounted ConfigMap with the files to apply."),
+		opt.Value("allow", "kinds", "As for kalda apply."),
+		opt.Value("strimzi-cluster", "name", "As for kalda apply."),
 	}}
 }
 
@@ -90,6 +94,8 @@ func Run(env *cli.Env, args []string) int {
 		err = in.runHook((*upgrade).before)
 	case "after-upgrade":
 		err = in.runHook((*upgrade).after)
+	case "apply":
+		exitCode, err = in.runApply()
 	default:
 		return env.PrintUsageError(spec, fmt.Sprintf("Unknown command %q.", command))
 	}

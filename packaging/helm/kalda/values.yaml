@@ -127,6 +127,16 @@ console:
 schemaRegistry:
   enabled: false
 
+# Topics and users from files. After each install and upgrade, the Job RELEASE-apply runs `kalda apply --execute` as a super user.
+apply:
+  # An existing ConfigMap whose keys end in .yaml, .yml or .json. They have Kalda's form, or are Strimzi's KafkaTopics and KafkaUsers.
+  # The Job refuses to create a SCRAM login, whose password would be lost with its pod. Create it first, with `kalda users create`.
+  configMap: ""
+  # The marked changes that the Job may make: delete, data-loss, remap, access or all.
+  allow: []
+  # NAME or NAMESPACE/NAME, if Strimzi's resources in the ConfigMap are for several clusters.
+  strimziCluster: ""
+
 monitoring:
   # A PodMonitor and a PrometheusRule, which need the Prometheus Operator.
   podMonitor: false

@@ -91,6 +91,7 @@ type Probe struct {
 type Volume struct {
 	Name                  string
 	Secret                *struct{ SecretName string }
+	ConfigMap             *struct{ Name string }
 	PersistentVolumeClaim *struct{ ClaimName string }
 	Projected             *struct{} // the service account's token
 }

@@ -105,6 +105,8 @@ func (p *pod) prepareVolume(volume kubeapi.Volume) (dir string, err error) {
 	switch {
 	case volume.Secret != nil:
 		return dirOf("secrets/" + volume.Secret.SecretName)
+	case volume.ConfigMap != nil:
+		return dir, p.projectConfigMap(dir, volume.ConfigMap.Name)
 	case volume.Projected != nil:
 		return dir, p.projectToken(dir)
 	case volume.PersistentVolumeClaim != nil:
@@ -116,6 +118,19 @@ func (p *pod) prepareVolume(volume kubeapi.Volume) (dir string, err error) {
 		err = os.MkdirAll(dir, 0o700)
 	}
 	return dir, errors.Join(err, os.Chown(dir, 0, p.Spec.SecurityContext.FSGroup), os.Chmod(dir, os.ModeSetgid|0o775))
+}
+
+// projectConfigMap does not follow later changes, because only a Job mounts a ConfigMap.
+func (p *pod) projectConfigMap(dir, name string) error {
+	var configMap struct{ Data map[string]string }
+	if err := p.cluster.api.Get(kubeapi.Path(p.Metadata.Namespace, "configmaps/"+name), &configMap); err != nil {
+		return err
+	}
+	files := map[string][]byte{}
+	for key, text := range configMap.Data {
+		files[key] = []byte(text)
+	}
+	return project(dir, files)
 }
 
 func (p *pod) projectToken(dir string) error {

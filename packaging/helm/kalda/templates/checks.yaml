@@ -43,3 +43,13 @@
 {{- else if and (not $s3.url) (or $s3.region $s3.endpoint $s3.secret) }}
   {{- fail "tieredStorage.s3 needs its url" }}
 {{- end }}
+
+{{- with $v.apply }}
+  {{- if and (not .configMap) (or .allow .strimziCluster) }}
+    {{- fail "apply.allow and apply.strimziCluster need apply.configMap" }}
+  {{- else if and .configMap (ne $v.server "kafka") }}
+    {{- fail "apply.configMap applies only to Kafka" }}
+  {{- else if and .configMap (regexMatch `^v?0\.[45]\b` (default "" $v.image.tag)) }}
+    {{- fail "apply.configMap needs an image.tag of 0.6 or later" }}
+  {{- end }}
+{{- end }}

@@ -26,7 +26,20 @@
     {{- end }}
   {{- end }}
 {{- end }}
-{{- range eq $v.server "kafka" | ternary (list "before-upgrade" "after-upgrade") (list "before-upgrade") }}
+{{- $hooks := eq $v.server "kafka" | ternary (list "before-upgrade" "after-upgrade") (list "before-upgrade") }}
+{{- /* Values that are reused from an older chart lack the section apply. */}}
+{{- if ($v.apply).configMap }}
+  {{- $hooks = append $hooks "apply" }}
+{{- end }}
+{{- range $hooks }}
+{{- $ownMounts := list }}
+{{- $ownVolumes := list }}
+{{- if eq . "apply" }}
+  {{- $ownMounts = list (dict "name" "apply-files" "mountPath" "/mnt/apply" "readOnly" true) (dict "name" "apply-run" "mountPath" "/run/kalda") }}
+  {{- /* Without the ConfigMap, the Job fails and says that it found no files. A required one would keep its pod pending. */}}
+  {{- $files := dict "name" "apply-files" "configMap" (dict "name" $v.apply.configMap "optional" true) }}
+  {{- $ownVolumes = list $files (dict "name" "apply-run" "emptyDir" (dict "medium" "Memory")) }}
+{{- end }}
 ---
 apiVersion: batch/v1
 kind: Job
@@ -39,11 +52,18 @@ metadata:
     helm.sh/hook: pre-upgrade,pre-rollback
     argocd.argoproj.io/hook: Sync
     argocd.argoproj.io/sync-wave: "-1"
+    {{- else if eq . "apply" }}
+    {{- /* A rollback does not restore the ConfigMap, so it has nothing to apply. */}}
+    helm.sh/hook: post-install,post-upgrade
+    helm.sh/hook-weight: "1"
+    argocd.argoproj.io/hook: PostSync
+    argocd.argoproj.io/sync-wave: "1"
     {{- else }}
     helm.sh/hook: post-upgrade,post-rollback
     argocd.argoproj.io/hook: PostSync
     {{- end }}
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    {{- /* The Job apply stays after a success too, because its log says what it has changed. */}}
+    helm.sh/hook-delete-policy: before-hook-creation{{ if ne . "apply" }},hook-succeeded{{ end }}
     helm.sh/hook-output-log-policy: hook-failed
 spec:
   backoffLimit: 0
@@ -76,6 +96,16 @@ spec:
           args:
             - {{ . }}
             - --stateful-set={{ $.Release.Namespace }}/{{ include "kalda.name" $ }}
+            {{- if eq . "apply" }}
+            - --files=/mnt/apply
+            - --run-dir=/run/kalda
+            {{- with $v.apply.allow }}
+            - --allow={{ join "," . }}
+            {{- end }}
+            {{- with $v.apply.strimziCluster }}
+            - {{ print "--strimzi-cluster=" . | quote }}
+            {{- end }}
+            {{- else }}
             - --replicas={{ $v.replicas }}
             - --fixed={{ include "kalda.fixed" $ }}
             {{- if not (include "kalda.hasOldImage" $) }}
@@ -102,6 +132,7 @@ spec:
             {{- with get (default dict $v.config) "kalda.balancer.max.disk.percent" }}
             - --max-disk-percent={{ . }}
             {{- end }}
+            {{- end }}
             {{- if eq $v.server "kafka" }}
             - bootstrap.servers={{ include "kalda.brokers" $ }}
             {{- if $v.tls.secret }}
@@ -115,8 +146,8 @@ spec:
           {{- if and $namesSecrets $v.pod.env }}
           env: {{- toYaml $v.pod.env | nindent 12 }}
           {{- end }}
-      {{- with $mounts }}
+      {{- with concat $mounts $ownMounts }}
           volumeMounts: {{- toYaml . | nindent 12 }}
-      volumes: {{- toYaml $volumes | nindent 8 }}
+      volumes: {{- concat $volumes $ownVolumes | toYaml | nindent 8 }}
       {{- end }}
 {{- end }}
