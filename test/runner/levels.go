@@ -24,7 +24,7 @@ const ciMembers = `
 	zkmode-28 zkmode-dist lifecycle chaos-kraft chaos-zkmode chaos-blackouts mixed-44 mirror-44 failover
 	kubernetes rollback-cluster rollback-ensemble migrate-kalda clock-jumps mixed-secure zk-mixed secured-zk
 	linearizability-ensemble linearizability-standalone drills behaviour manual previous-manual backup
-	backup-file balancing growth tiered-file start-scripts exactly-once recipes raftkv
+	backup-file balancing growth tiered-file start-scripts exactly-once recipes raftkv apply
 	java-clients confluent kafka-python kafkajs kcat sarama franz-go secured-kafka
 	zk-java curator zk-c kazoo zk-node go-zookeeper
 	cover explore-kafka explore-zookeeper
@@ -37,7 +37,7 @@ const allMembers = `
 	zkmode-39 zkmode-tools zkmode-on-zk migrate-28 migrate-online rollback-folders rollback-features
 	chaos-canary lifecycle-oracles thirty-nodes memory-cgroup backup-s3 tiered-s3 tiered-mixed console
 	streams streams-backups streams-groups flink spring serializers secured-kafka-java secured-serializers
-	java-smoke java-tools java-groups java-share
+	java-smoke java-tools java-groups java-share apply-apache apply-scale
 	disk-from-kalda disk-from-apache zk-disk-from-kalda zk-disk-from-apache compaction
 	differential kafka-responses zk-differential zk-words schema-formats avro avro-confluent
 	acl logins strimzi strimzi-verdicts key-stores security-parsers security-zk secured-zk-c-go

@@ -189,6 +189,9 @@ var suites = []spec{
 		ifShort("Mixed_RollingReplacement"),
 	tests("kafka-39-on-zk", "test/zookeeper", "KafkaOnStandalone", java, "Apache Kafka 3.9 on one server of Kalda's, while each of them is killed"),
 
+	tests("apply", "test/apply", "Init", "", "kalda apply gives the cluster of kalda init what random files ask for, also after it is killed"),
+	tests("apply-apache", "test/apply", "Apache", java, "so it does with Apache Kafka"),
+	tests("apply-scale", "test/apply", "Scale", "", "a plan for 10,000 topics costs at most twelve times one for 1,000"),
 	tests("console", "test/console", ".*", "chromium chromedriver prometheus promtool", "the web console in a browser, the alert rules and the dashboard"),
 	tests("drills", "test/drills", "Drills", "root unshare ip mount mkfs.ext4 prlimit ps strace", "the doctor, the console and the metric name each single fault, and its runbook clears it"),
 	tests("growth", "test/growth", "Growth", "", "at ten times the size, one operation costs at most twice as much, and work on everything twelve times"),
