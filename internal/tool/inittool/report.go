@@ -104,6 +104,9 @@ func (c *change) reportStaleClients(gone setup.Node) {
 	c.sayf("Saved profiles and the files of kalda users still list %s. Set bootstrap.servers=%s in them.",
 		gone.Host, addresses)
 	admin, _ := c.settings(adminFile) // The operator may have taken it away.
+	if urls := admin["schema.registry.url"]; urls != "" {
+		c.sayf("In those that name the schema registry, also set schema.registry.url=%s.", urls)
+	}
 	saved := c.env.SavedProfiles()
 	names, _ := saved.Names()
 	for _, name := range names {

@@ -14,8 +14,9 @@ import (
 // then goes on by itself.
 const rolloutPatience = time.Hour
 
-const applyAdvice = `The Job creates no SCRAM login, because its password would be lost with this pod. If a user needs one, run
-"kalda users create NAME" first. For a user of sasl.secret or with a certificate, write "login: external".
+const applyAdvice = `The Job creates no SCRAM login, because its password would be lost with this pod.
+If a user needs one, run "kalda users create NAME" first.
+For a user of sasl.secret or with a certificate, write "login: external".
 Consent to a marked change goes into the value apply.allow.`
 
 // runApply runs `kalda apply --execute` once all brokers run with the release's values. Helm starts the hook
@@ -36,7 +37,8 @@ func (in *invocation) runApply() (exitCode int, _ error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), rolloutPatience)
 	defer cancel()
-	if err := await(ctx, in.env.Out, func(ctx context.Context) error { return set.checkRolledOut(ctx, api) }); err != nil {
+	check := func(ctx context.Context) error { return set.checkRolledOut(ctx, api) }
+	if err := await(ctx, in.env.Out, check); err != nil {
 		return 1, fmt.Errorf("the files were not applied: %w", err)
 	}
 	client := maps.Clone(in.settings)

@@ -121,7 +121,8 @@ func (r *reader) readItems(list *yaml.Node, kind string) {
 
 func (r *reader) readStrimziResource(root *yaml.Node, kind string) {
 	top := r.object(root, "a "+kind, "apiVersion", "kind", "metadata", "spec", "status")
-	res := &resource{kind: kind, place: r.place(root), metadata: r.object(top["metadata"], "metadata", metadataKeys...)}
+	res := &resource{kind: kind, place: r.place(root)}
+	res.metadata = r.object(top["metadata"], "metadata", metadataKeys...)
 	if res.name = r.optionalText(res.metadata, "name"); res.name == "" {
 		r.failf(root, "a %s needs metadata.name", kind)
 		return

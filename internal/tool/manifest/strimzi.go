@@ -47,6 +47,11 @@ func (r *reader) readKafkaTopic(res *resource, n *yaml.Node) {
 	if spec["topicName"] != nil {
 		topic.Name = r.optionalText(spec, "topicName")
 	}
+	// Strimzi's older operator wrote a resource for every topic, so its users' files often have these.
+	if desired.IsInternal(topic.Name) {
+		r.Warnf(res.place, "%s is skipped, because the cluster manages the topic %s itself", res, topic.Name)
+		return
+	}
 	if value := spec["partitions"]; value != nil {
 		topic.Partitions = int32(r.count(value, "partitions", maxPartitions))
 	}
@@ -195,7 +200,7 @@ func (r *reader) readACLResource(n *yaml.Node) acl.Pattern {
 	case p.Name == "":
 		r.failf(n, "the resource of an ACL rule needs a name, unless its type is cluster")
 	case strings.Contains(p.Name, "*") && !isWildcard:
-		r.Warnf(r.place(n), `the * in %q is an ordinary character, as it is for Strimzi; write "*" as a literal for all names, or a prefix without *`, p.Name)
+		r.Warnf(r.place(n), "the * in %q is an ordinary character, as it is for Strimzi; write a literal * for all names, or a prefix without *", p.Name)
 	}
 	return p
 }

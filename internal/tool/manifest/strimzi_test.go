@@ -54,6 +54,7 @@ func TestStrimzi_Entries(t *testing.T) {
 		{kafkaTopic(`name: t, annotations: {strimzi.io/managed: "true"}`, ""), plainTopic, ""},
 		{kafkaTopic(`name: t, annotations: {strimzi.io/manged: "false"}`, ""), plainTopic, "manged has no effect"},
 		{kafkaTopic(`name: t, annotations: {strimzi.io/pause-reconciliation: "true"}`, ""), "", "paused"},
+		{kafkaTopic("name: t", "topicName: __consumer_offsets"), "", "manages the topic __consumer_offsets itself"},
 		{kafkaTopic("name: t, deletionTimestamp: 2026-01-01T00:00:00Z", ""), "", "is deleting it"},
 
 		{kafkaUser(""), withACLs(), ""},
