@@ -59,7 +59,10 @@ var userChoices = []choice{
 	}},
 	{
 		"acls",
-		[]object{{"resource": "topic", "name": "t-a", "operations": []string{"read"}, "permission": "deny", "host": "127.0.0.9"}},
+		[]object{{
+			"resource": "topic", "name": "t-a", "operations": []string{"read"},
+			"permission": "deny", "host": "127.0.0.9",
+		}},
 		[]string{"DENY READ TOPIC LITERAL t-a from 127.0.0.9"},
 	},
 	{
@@ -105,7 +108,9 @@ func (m *model) pick(owner string, choices []choice) object {
 
 // keepOnly removes an owner's facts, except those that contain a text.
 func (m *model) keepOnly(owner, text string) {
-	m.facts[owner] = slices.DeleteFunc(m.facts[owner], func(fact string) bool { return !strings.Contains(fact, text) })
+	m.facts[owner] = slices.DeleteFunc(m.facts[owner], func(fact string) bool {
+		return !strings.Contains(fact, text)
+	})
 	if len(m.facts[owner]) == 0 {
 		delete(m.facts, owner)
 	}

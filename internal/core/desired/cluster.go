@@ -24,8 +24,9 @@ type Cluster struct {
 
 // Broker is a running broker.
 type Broker struct {
-	ID   int32
-	Rack string
+	ID         int32
+	Rack       string
+	IsCordoned bool // The controller refuses every reassignment whose target has this broker.
 }
 
 // Rules are those settings of the brokers that no request can try out. The zero value stands for a cluster

@@ -62,7 +62,9 @@ type planner struct {
 
 // NewPlan compares a state that has passed its Check with a cluster.
 func NewPlan(state *State, cluster *Cluster) *Plan {
-	p := planner{Plan: &Plan{}, cluster: cluster, newTopics: map[string]*Topic{}, patterns: map[acl.Pattern]bool{}}
+	p := planner{
+		Plan: &Plan{}, cluster: cluster, newTopics: map[string]*Topic{}, patterns: map[acl.Pattern]bool{},
+	}
 	for _, user := range cluster.Users {
 		for _, a := range user.ACLs {
 			p.patterns[a.Pattern] = true

@@ -140,6 +140,8 @@ func TestTopics(t *testing.T) {
 		{Topic{Name: "t", ReplicationFactor: 1}, asIs, "above the replicas !access"},
 		{Topic{Name: "t", ReplicationFactor: 1}, func(c *Cluster) { c.Rules.MinReplicas = 2 }, "at least 2"},
 		{Topic{Name: "t", ReplicationFactor: 3}, func(c *Cluster) { c.Allowed = 0 }, "denial"},
+		{Topic{Name: "t", ReplicationFactor: 3}, func(c *Cluster) { c.Brokers[2].IsCordoned = true }, "has 2"},
+		{Topic{Name: "t", ReplicationFactor: 1}, func(c *Cluster) { c.Brokers[0].IsCordoned = true }, "move first"},
 		{Topic{Name: "t", ReplicationFactor: 2}, moving, ""},
 		{Topic{Name: "t", ReplicationFactor: 3}, moving, "being reassigned"},
 		{Topic{Name: "t", ReplicationFactor: 2}, hiddenMove, "warning: topic t: its replicas were not compared"},
@@ -161,6 +163,7 @@ func TestUsers(t *testing.T) {
 	for _, name := range []string{"u", "me"} {
 		cluster.Users[name] = LiveUser{Mechanisms: []string{ScramSHA256}, ACLs: grants(write)}
 	}
+	cluster.Users["plain"] = LiveUser{ACLs: grants(write)}
 	cluster.Users["denied"] = LiveUser{ACLs: []rights.ACL{denial}}
 	cluster.Users["begun"] = LiveUser{Mechanisms: []string{ScramSHA256}, HasPendingFile: true}
 	for _, c := range []struct {
@@ -177,6 +180,7 @@ func TestUsers(t *testing.T) {
 		{User{Name: "me", Delete: true}, "your own login"},
 		{User{Name: "denied", Delete: true}, ""},
 		{User{Name: "denied", External: true}, "- deny write topic ab !access"},
+		{User{Name: "plain", Rights: with(write, denial)}, "+ deny write topic ab !access"},
 		{User{Name: "begun"}, "finish the login"},
 		{User{Name: "new"}, "+ login with SCRAM-SHA-512"},
 		{User{Name: "../new"}, "login: external"},

@@ -85,7 +85,8 @@ func (p *planner) createTopic(c *TopicChange) {
 			c.addf(Mark{}, "%s: %s", key, Readable(key, t.Config[key]))
 		}
 	}
-	if minISR, _ := strconv.Atoi(t.Config[keyMinISR]); t.ReplicationFactor > 0 && minISR > int(t.ReplicationFactor) {
+	minISR, _ := strconv.Atoi(t.Config[keyMinISR])
+	if t.ReplicationFactor > 0 && minISR > int(t.ReplicationFactor) {
 		p.notef(&c.Outline, "%s is above its replicas, so older brokers refuse every write with acks=all", keyMinISR)
 	}
 }
@@ -170,6 +171,9 @@ func (p *planner) compareSettings(c *TopicChange, live *LiveTopic) {
 	for _, key := range slices.Compact(keys) {
 		has := live.Settings[key]
 		wanted, isWanted := c.Entry.Config[key]
+		describe := func(before, after string) {
+			c.addf(markSetting(c.Entry, live, key), "%s: %s -> %s", key, before, after)
+		}
 		switch {
 		case IsKept(key), !isWanted && !has.IsOwn:
 		case has.IsOwn && has.IsSecret:
@@ -178,13 +182,13 @@ func (p *planner) compareSettings(c *TopicChange, live *LiveTopic) {
 			}
 		case !isWanted:
 			c.Unset = append(c.Unset, key)
-			c.addf(markSetting(c.Entry, live, key), "%s: %s -> %s", key, Readable(key, has.Value), inheritedText(key, has.Inherited))
+			describe(Readable(key, has.Value), inheritedText(key, has.Inherited))
 		case !has.IsOwn:
 			c.Set[key] = wanted
-			c.addf(markSetting(c.Entry, live, key), "%s: %s -> %s", key, inheritedText(key, &has.Value), Readable(key, wanted))
+			describe(inheritedText(key, &has.Value), Readable(key, wanted))
 		case !isSameValue(key, has.Value, wanted):
 			c.Set[key] = wanted
-			c.addf(markSetting(c.Entry, live, key), "%s: %s -> %s", key, Readable(key, has.Value), Readable(key, wanted))
+			describe(Readable(key, has.Value), Readable(key, wanted))
 		}
 	}
 }

@@ -109,8 +109,11 @@ func (p *planner) compareLogin(c *UserChange, live LiveUser) {
 	}
 }
 
-// isUnused reports whether nobody can be logged in as the user yet, so that nobody can be locked out.
-func (c *UserChange) isUnused() bool { return c.NeedsClientFile && len(c.Begun) == 0 }
+// isUnused reports whether nobody can be logged in as the user yet, so that nobody can be locked out. A user
+// with ACLs and without a SCRAM login may have another login, unless an earlier run has left it so.
+func (c *UserChange) isUnused(live LiveUser) bool {
+	return c.NeedsClientFile && len(live.Mechanisms) == 0 && (!live.exists() || live.HasPendingFile)
+}
 
 func (p *planner) compareACLs(c *UserChange, live LiveUser) {
 	wanted := c.Entry.Rights.ACLs()
@@ -133,7 +136,7 @@ func (p *planner) compareACLs(c *UserChange, live LiveUser) {
 	for _, a := range c.AddACLs {
 		var mark Mark
 		switch {
-		case isDenial(a) && !c.isUnused():
+		case isDenial(a) && !c.isUnused(live):
 			mark = Mark{Access, who + " can be locked out"}
 		case p.cluster.Rules.OpenWithoutACLs && !p.patterns[a.Pattern]:
 			mark = Mark{Access, "the first ACL on a resource ends allow.everyone.if.no.acl.found for it"}
@@ -170,7 +173,7 @@ func (p *planner) compareQuotas(c *UserChange, live LiveUser) {
 		default:
 			c.SetQuotas[key] = wanted
 			isLowered := has == 0 || wanted < has
-			if isLowered && wanted < lowestUsableQuotas[key] && !c.isUnused() {
+			if isLowered && wanted < lowestUsableQuotas[key] && !c.isUnused(live) {
 				mark = Mark{Access, "so low a quota stops its clients"}
 			}
 		}
@@ -185,8 +188,8 @@ func quotaText(key string, value float64) string {
 	return ReadableQuota(key, value)
 }
 
-// ACLSteps holds a plan's changes of ACLs, in the order in which they are made. At no point between two
-// steps may a user do more than both the old and the new ACLs allow, or less than both allow. The exception is
+// ACLSteps holds a plan's changes of ACLs, in the order in which they are made. Between two steps, a user
+// keeps what both the old and the new ACLs allow, and gains nothing that neither allows. The exception is
 // what could take from the caller the right to finish the run: that comes last.
 type ACLSteps struct {
 	AddDenials, AddGrants       []UserACL

@@ -15,16 +15,20 @@ type Move struct {
 // Placer chooses the replicas that partitions gain or lose. It spreads the replicas of all the topics that it
 // is given, and knows no others: a caller may not be able to see them.
 type Placer struct {
-	brokers []Broker
-	racks   map[int32]string // of each running broker
-	load    map[int32]int    // the number of replicas on each broker
+	open     []Broker // those that take replicas
+	cordoned map[int32]bool
+	racks    map[int32]string // of each running broker
+	load     map[int32]int    // the number of replicas on each broker
 }
 
 // NewPlacer returns a Placer for the running brokers.
 func NewPlacer(brokers []Broker) *Placer {
-	p := &Placer{brokers: brokers, racks: map[int32]string{}, load: map[int32]int{}}
+	p := &Placer{cordoned: map[int32]bool{}, racks: map[int32]string{}, load: map[int32]int{}}
 	for _, b := range brokers {
-		p.racks[b.ID] = b.Rack
+		p.racks[b.ID], p.cordoned[b.ID] = b.Rack, b.IsCordoned
+		if !b.IsCordoned {
+			p.open = append(p.open, b)
+		}
 	}
 	return p
 }
@@ -32,8 +36,8 @@ func NewPlacer(brokers []Broker) *Placer {
 // Moves returns the reassignments that give each partition the wanted number of replicas. A move only adds or
 // only drops replicas, and it keeps the leader, so no record loses its last copy.
 func (p *Placer) Moves(topic *LiveTopic, wanted int) (moves []Move, _ error) {
-	if wanted > len(p.brokers) {
-		return nil, fmt.Errorf("%d replicas need as many running brokers, and the cluster has %d", wanted, len(p.brokers))
+	if wanted > len(p.open) {
+		return nil, fmt.Errorf("%d replicas need as many running brokers that are not cordoned, and the cluster has %d", wanted, len(p.open))
 	}
 	for _, part := range topic.Partitions {
 		for _, id := range part.Replicas {
@@ -56,6 +60,9 @@ func (p *Placer) Moves(topic *LiveTopic, wanted int) (moves []Move, _ error) {
 		for len(replicas) > wanted {
 			replicas = p.drop(replicas, part)
 		}
+		if slices.ContainsFunc(replicas, func(id int32) bool { return p.cordoned[id] }) {
+			return nil, fmt.Errorf("partition %d has a replica on a cordoned broker, which must move first", number)
+		}
 		moves = append(moves, Move{Partition: int32(number), Replicas: replicas})
 	}
 	return moves, nil
@@ -63,7 +70,8 @@ func (p *Placer) Moves(topic *LiveTopic, wanted int) (moves []Move, _ error) {
 
 // add chooses a broker in the rack with the fewest of the partition's replicas, and then the emptiest one.
 func (p *Placer) add(replicas []int32) []int32 {
-	free := slices.DeleteFunc(slices.Clone(p.brokers), func(b Broker) bool { return slices.Contains(replicas, b.ID) })
+	hasReplica := func(b Broker) bool { return slices.Contains(replicas, b.ID) }
+	free := slices.DeleteFunc(slices.Clone(p.open), hasReplica)
 	best := slices.MinFunc(free, func(a, b Broker) int {
 		return cmp.Or(p.inRack(replicas, a.Rack)-p.inRack(replicas, b.Rack), p.load[a.ID]-p.load[b.ID],
 			cmp.Compare(a.ID, b.ID))
@@ -79,7 +87,7 @@ func (p *Placer) drop(replicas []int32, part Partition) []int32 {
 		switch {
 		case id == part.Leader:
 			return 4
-		case !isRunning || !slices.Contains(part.InSync, id):
+		case !isRunning || p.cordoned[id] || !slices.Contains(part.InSync, id):
 			return 0
 		case rack != "" && p.inRack(replicas, rack) == 1:
 			return 3
@@ -88,7 +96,9 @@ func (p *Placer) drop(replicas []int32, part Partition) []int32 {
 		}
 		return 1
 	}
-	least := slices.MinFunc(replicas, func(a, b int32) int { return cmp.Or(need(a)-need(b), p.load[b]-p.load[a]) })
+	least := slices.MinFunc(replicas, func(a, b int32) int {
+		return cmp.Or(need(a)-need(b), p.load[b]-p.load[a])
+	})
 	p.load[least]--
 	return slices.DeleteFunc(replicas, func(id int32) bool { return id == least })
 }

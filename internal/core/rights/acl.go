@@ -24,11 +24,13 @@ const userPrefix = "User:"
 
 // Binding returns the ACL as a binding for the user with this name.
 func (a ACL) Binding(user string) acl.Binding {
-	entry := acl.Entry{Principal: userPrefix + user, Host: a.Host, Operation: a.Operation, Permission: a.Permission}
-	return acl.Binding{Pattern: a.Pattern, Entry: entry}
+	return acl.Binding{Pattern: a.Pattern, Entry: acl.Entry{
+		Principal: userPrefix + user, Host: a.Host, Operation: a.Operation, Permission: a.Permission,
+	}}
 }
 
-// FromBinding splits a binding into its user's name and the rest. isUser is false for other types of principal.
+// FromBinding splits a binding into its user's name and the rest. isUser is false for other types of
+// principal.
 func FromBinding(b acl.Binding) (user string, a ACL, isUser bool) {
 	user, isUser = strings.CutPrefix(b.Principal, userPrefix)
 	return user, ACL{Pattern: b.Pattern, Host: b.Host, Operation: b.Operation, Permission: b.Permission}, isUser
@@ -56,7 +58,8 @@ func Word(name string) string { return strings.ReplaceAll(strings.ToLower(name),
 func Compare(a, b ACL) int {
 	return cmp.Or(
 		cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Type, b.Type),
-		cmp.Compare(a.Permission, b.Permission), cmp.Compare(a.Host, b.Host), cmp.Compare(a.Operation, b.Operation),
+		cmp.Compare(a.Permission, b.Permission), cmp.Compare(a.Host, b.Host),
+		cmp.Compare(a.Operation, b.Operation),
 	)
 }
 

@@ -8,7 +8,8 @@ func Grant(has []ACL, wanted Set) (add []ACL) { return without(wanted.ACLs(), ha
 // Revoke returns the ACLs to remove, so that a user who has these ACLs no longer holds the unwanted rights.
 // An ACL stays if a right that the user keeps needs it, unless it is itself one of the unwanted plain ACLs.
 func Revoke(has []ACL, unwanted Set) (remove []ACL) {
-	kept := slices.DeleteFunc(FromACLs(has).Rights, func(r Right) bool { return slices.Contains(unwanted.Rights, r) })
+	isUnwanted := func(r Right) bool { return slices.Contains(unwanted.Rights, r) }
+	kept := slices.DeleteFunc(FromACLs(has).Rights, isUnwanted)
 	remove = without(Set{Rights: unwanted.Rights}.ACLs(), Set{Rights: kept}.ACLs())
 	remove = without(append(remove, unwanted.Plain...), nil)
 	isPresent := setOf(has)

@@ -1,8 +1,8 @@
 // Package rights translates between what a user may do, in the words of `kalda users` and `kalda apply`, and
 // Kafka's ACLs.
 //
-// A right is a kind and a name, such as "produce orders-*", and stands for a few ACLs. The cluster stores only
-// the ACLs, so a user holds a right exactly if it has all of them. Two rights may share an ACL.
+// A right is a kind and a name, such as "produce orders-*", and stands for a few ACLs. The cluster stores
+// only the ACLs, so a user holds a right exactly if it has all of them. Two rights may share an ACL.
 package rights
 
 import (
@@ -28,8 +28,8 @@ const (
 )
 
 // kinds holds the fewest ACLs for each kind. Read, Write and Alter imply Describe, AlterConfigs implies
-// DescribeConfigs, and Write on any topic allows idempotent writes (KIP-679). No kind's operations are a subset
-// of another's, so the ACLs show which rights were granted.
+// DescribeConfigs, and Write on any topic allows idempotent writes (KIP-679). No kind's operations are a
+// subset of another's, so the ACLs show which rights were granted.
 var kinds = [...]struct {
 	name       string
 	resource   acl.ResourceType
@@ -80,7 +80,8 @@ func IsTopicName(name string) bool {
 	return name != "" && len(name) <= maxLength && !strings.ContainsFunc(name, isIllegal)
 }
 
-// LooksLikeRegexp reports whether the name ends like orders-.*, which is hardly meant as the prefix "orders-.".
+// LooksLikeRegexp reports whether the name ends like orders-.*, which is hardly meant as the prefix
+// "orders-.".
 func (r Right) LooksLikeRegexp() bool {
 	return strings.HasSuffix(r.Name, "-.*") || strings.HasSuffix(r.Name, "_.*")
 }

@@ -24,8 +24,8 @@ func poll(deadline time.Time, look func() error) error {
 	}
 }
 
-// awaitBrokers waits until every broker shows the changes, so that the next plan is empty wherever it is made.
-// A broker that lags or is silent gets a warning. It is an error only if none shows them.
+// awaitBrokers waits until every broker shows the changes, so that the next plan is empty wherever it is
+// made. A broker that lags or is silent gets a warning. It is an error only if none shows them.
 func (a *application) awaitBrokers() error {
 	deadline := time.Now().Add(a.timeout)
 	var failures []error
@@ -73,7 +73,10 @@ func (a *application) awaitPartitions(changes []topicChange) (cluster *desired.C
 		names = append(names, c.Name)
 	}
 	err = poll(time.Now().Add(a.timeout), func() error {
-		o, err := a.atSomeBroker(func(o *observer) error { return o.readMoves(names) }) // It also reads the topics.
+		o, err := a.atSomeBroker(func(o *observer) error {
+			o.readCordons()
+			return o.readMoves(names) // It also reads the topics.
+		})
 		cluster = o.cluster
 		lacksPartitions := func(c topicChange) bool {
 			live := cluster.Topics[c.Name]

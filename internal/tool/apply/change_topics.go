@@ -20,9 +20,9 @@ const (
 	forReal mode = false
 )
 
-// isDone returns an operation's isDone. A trial that meets the quota has passed every other check. A real change
-// that meets one of the codes was made by a request whose response was lost, or by somebody else, and the
-// comparison at the end of the run shows whether it is the wanted one.
+// isDone returns an operation's isDone. A trial that meets the quota has passed every other check. A real
+// change that meets one of the codes was made by a request whose response was lost, or by somebody else, and
+// the comparison at the end of the run shows whether it is the wanted one.
 func (m mode) isDone(alreadyMade ...*kerr.Error) func(error) bool {
 	if m == tryOut {
 		return hasCode(kerr.ThrottlingQuotaExceeded)
@@ -53,7 +53,8 @@ func (s *session) createTopics(m mode) operation[topicChange] {
 				ReplicationFactor: cmp.Or(c.Entry.ReplicationFactor, clusterDefault),
 			}
 			for _, key := range slices.Sorted(maps.Keys(c.Set)) {
-				topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: new(c.Set[key])})
+				topic.Configs = append(topic.Configs,
+					kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: new(c.Set[key])})
 			}
 			req.Topics = append(req.Topics, topic)
 		}
@@ -79,9 +80,12 @@ func (s *session) alterSettings(m mode) operation[topicChange] {
 		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 		req.ValidateOnly = m == tryOut
 		for _, c := range changes {
-			topic := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: c.Name}
+			topic := kmsg.IncrementalAlterConfigsRequestResource{
+				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: c.Name,
+			}
 			for _, key := range slices.Sorted(maps.Keys(c.Set)) {
-				topic.Configs = append(topic.Configs, alteration{Name: key, Op: kmsg.IncrementalAlterConfigOpSet, Value: new(c.Set[key])})
+				topic.Configs = append(topic.Configs,
+					alteration{Name: key, Op: kmsg.IncrementalAlterConfigOpSet, Value: new(c.Set[key])})
 			}
 			for _, key := range c.Unset {
 				topic.Configs = append(topic.Configs, alteration{Name: key, Op: kmsg.IncrementalAlterConfigOpDelete})
@@ -106,7 +110,8 @@ func (s *session) addPartitions(m mode) operation[topicChange] {
 		req := kmsg.NewPtrCreatePartitionsRequest()
 		req.ValidateOnly = m == tryOut
 		for _, c := range changes {
-			req.Topics = append(req.Topics, kmsg.CreatePartitionsRequestTopic{Topic: c.Name, Count: c.Entry.Partitions})
+			req.Topics = append(req.Topics,
+				kmsg.CreatePartitionsRequestTopic{Topic: c.Name, Count: c.Entry.Partitions})
 		}
 		resp, err := request[*kmsg.CreatePartitionsResponse](s, s.anyBroker(), req)
 		if err != nil {

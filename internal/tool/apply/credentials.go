@@ -168,7 +168,8 @@ func (c *credentials) writePendingFiles(changes []userChange) error {
 	if !c.caller.UsesSASL() {
 		c.env.Warnf("you are connected without SASL. Set bootstrap.servers and security.protocol in the client files to those of a listener with SCRAM.")
 	}
-	_ = vfs.OS().SyncDir(filepath.Dir(filepath.Clean(c.dir))) // The folder may be new. Its parent may be unreadable.
+	// The folder may be new. If its parent cannot be opened, it is most likely not.
+	_ = vfs.OS().SyncDir(filepath.Dir(filepath.Clean(c.dir)))
 	return vfs.OS().SyncDir(c.dir)
 }
 

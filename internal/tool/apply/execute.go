@@ -7,6 +7,9 @@ import (
 	"github.com/kalda/kalda/internal/tool/cli"
 )
 
+// step is a part of a run that ends before the next begins.
+type step func() error
+
 // execute makes the plan's changes, and stops after the first step in which one fails. Each step leaves a
 // cluster from which the next run's plan is the rest of this one.
 //
@@ -20,7 +23,7 @@ func (a *application) execute() error {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	acls := a.plan.ACLSteps(a.cluster.Caller)
-	for _, step := range []func() error{
+	for _, next := range []step{
 		a.topicStep(a.createTopics(forReal), isCreation, "Created %s."),
 		a.topicStep(a.alterSettings(forReal), hasNewSettings, "Changed the settings of %s."),
 		a.topicStep(a.addPartitions(forReal), hasNewPartitions, "Added partitions to %s."),
@@ -36,7 +39,7 @@ func (a *application) execute() error {
 		a.aclStep(a.addACLs(), acls.AddLast, "Added %s."),
 		a.aclStep(a.removeACLs(), acls.RemoveLast, "Removed %s."),
 	} {
-		if err := step(); err != nil {
+		if err := next(); err != nil {
 			return fmt.Errorf("the run has stopped, and another one will make the remaining changes: %w", err)
 		}
 	}
@@ -69,7 +72,9 @@ func (a *application) announce(err error, format string, n int, noun string) err
 	return err
 }
 
-func (a *application) topicStep(op operation[topicChange], isNeeded func(topicChange) bool, done string) func() error {
+func (a *application) topicStep(
+	op operation[topicChange], isNeeded func(topicChange) bool, done string,
+) step {
 	return func() error {
 		changes := where(a.plan.Topics, isNeeded)
 		err := perform(a.env, op, changes, func(c topicChange) *desired.Outline { return &c.Outline })
@@ -77,7 +82,7 @@ func (a *application) topicStep(op operation[topicChange], isNeeded func(topicCh
 	}
 }
 
-func (a *application) aclStep(op operation[desired.UserACL], acls []desired.UserACL, done string) func() error {
+func (a *application) aclStep(op operation[desired.UserACL], acls []desired.UserACL, done string) step {
 	return func() error {
 		err := perform(a.env, op, acls, func(acl desired.UserACL) *desired.Outline { return &acl.User.Outline })
 		return a.announce(err, done, len(acls), "ACL")
@@ -86,7 +91,8 @@ func (a *application) aclStep(op operation[desired.UserACL], acls []desired.User
 
 func (a *application) changeQuotas() error {
 	changes := where(a.plan.Users, hasNewQuotas)
-	err := perform(a.env, a.alterQuotas(forReal), changes, func(c userChange) *desired.Outline { return &c.Outline })
+	outline := func(c userChange) *desired.Outline { return &c.Outline }
+	err := perform(a.env, a.alterQuotas(forReal), changes, outline)
 	return a.announce(err, "Changed the quotas of %s.", len(changes), "user")
 }
 
@@ -134,7 +140,9 @@ func (a *application) addLogins() error {
 }
 
 // changeLogins sends the first mechanism of every user, and then the second.
-func (a *application) changeLogins(changes []userChange, of func(userChange) (mechanisms []string, password string)) error {
+func (a *application) changeLogins(
+	changes []userChange, of func(userChange) (mechanisms []string, password string),
+) error {
 	for round := 0; ; round++ {
 		var logins []login
 		for _, c := range changes {

@@ -17,7 +17,7 @@ import (
 
 const aboutExport = `Usage: kalda export [--prefix TEXT] [--only topics|users]
 
-Prints the cluster's topics and users as a file for kalda apply. It holds no passwords, and no internal topics.
+Prints the cluster's topics and users as a file for kalda apply. It holds no passwords or internal topics.
 `
 
 // Export is `kalda export`.

@@ -1,11 +1,14 @@
 package apply
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
+	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -64,6 +67,9 @@ func (s *session) observe(state *desired.State) (_ *desired.Cluster, hidden []de
 			return err
 		}
 		o.readRules()
+		if len(o.withOtherReplicas(state)) > 0 {
+			o.readCordons()
+		}
 		return o.readOwnRights()
 	})
 	for _, t := range state.Topics {
@@ -141,7 +147,8 @@ func (o *observer) readRules() {
 	)
 	ctx, cancel := o.context()
 	defer cancel()
-	settings, _ := kclient.BrokerSettings(ctx, o.client, o.broker.ID, deletion, open, protected, minReplicas, minInSync)
+	settings, _ := kclient.BrokerSettings(ctx, o.client, o.broker.ID,
+		deletion, open, protected, minReplicas, minInSync)
 	rules := &o.cluster.Rules
 	rules.ForbidsDeletion, rules.OpenWithoutACLs = settings[deletion] == "false", settings[open] == "true"
 	for _, key := range []string{minReplicas, minInSync} {
@@ -151,6 +158,22 @@ func (o *observer) readRules() {
 	if pattern, err := regexp.Compile("^(?:" + settings[protected] + ")$"); err == nil {
 		rules.Protects = pattern.MatchString
 	}
+}
+
+// readCordons finds the brokers that are being drained. One that does not tell counts as open.
+func (o *observer) readCordons() {
+	const key, patience = "cordoned.log.dirs", 5 * time.Second
+	var reads sync.WaitGroup
+	for i := range o.cluster.Brokers {
+		broker := &o.cluster.Brokers[i]
+		reads.Go(func() {
+			ctx, cancel := context.WithTimeout(context.Background(), patience)
+			defer cancel()
+			settings, _ := kclient.BrokerSettings(ctx, o.client, broker.ID, key)
+			broker.IsCordoned = settings[key] == "*"
+		})
+	}
+	reads.Wait()
 }
 
 func (o *observer) readUsers() error {
@@ -171,7 +194,9 @@ func (o *observer) readUsers() error {
 // a user's entry.
 func (o *observer) readQuotas() error {
 	req := kmsg.NewPtrDescribeClientQuotasRequest()
-	req.Components = []kmsg.DescribeClientQuotasRequestComponent{{EntityType: userEntity, MatchType: kmsg.QuotasMatchTypeAny}}
+	req.Components = []kmsg.DescribeClientQuotasRequestComponent{
+		{EntityType: userEntity, MatchType: kmsg.QuotasMatchTypeAny},
+	}
 	req.Strict = true
 	resp, err := request[*kmsg.DescribeClientQuotasResponse](o.session, o.broker, req)
 	if err != nil {

@@ -46,7 +46,8 @@ func (o *observer) readMetadata(topics []kmsg.MetadataRequestTopic) error {
 			continue
 		}
 		live := &desired.LiveTopic{
-			Partitions: make([]desired.Partition, len(t.Partitions)), Allowed: desired.Operations(t.AuthorizedOperations),
+			Partitions: make([]desired.Partition, len(t.Partitions)),
+			Allowed:    desired.Operations(t.AuthorizedOperations),
 		}
 		for _, p := range t.Partitions {
 			if p.Partition < 0 || int(p.Partition) >= len(live.Partitions) {
@@ -74,8 +75,8 @@ func (o *observer) noteResult(topic string, result error, right string) (isDescr
 	return false, nil
 }
 
-// readMoves replaces the replicas of the topics' moving partitions by their targets. Metadata lists the old and
-// the new replicas together. It is read again after the list of moves, in case a move has just ended.
+// readMoves replaces the replicas of the topics' moving partitions by their targets. Metadata lists the old
+// and the new replicas together. It is read again after the list of moves, in case a move has just ended.
 func (o *observer) readMoves(names []string) error {
 	if len(names) == 0 {
 		return nil
@@ -142,31 +143,33 @@ func (o *observer) readSettings(names []string) error {
 func settingsOf(entries []kmsg.DescribeConfigsResponseResourceConfig) map[string]desired.Setting {
 	settings := map[string]desired.Setting{}
 	for _, e := range entries {
-		setting := desired.Setting{
+		s := desired.Setting{
 			IsOwn: e.Source == kmsg.ConfigSourceDynamicTopicConfig, IsSecret: e.IsSensitive || e.Value == nil,
 		}
-		if !setting.IsOwn && !desired.IsGuarded(e.Name) {
+		if !s.IsOwn && !desired.IsGuarded(e.Name) {
 			continue
 		}
 		key := config.TopicKey(e.Name)
 		switch {
-		case setting.IsSecret:
+		case s.IsSecret:
 		case key != nil:
-			setting.Value = key.Canonical(*e.Value)
+			s.Value = key.Canonical(*e.Value)
 		default:
-			setting.Value = *e.Value
+			s.Value = *e.Value
 		}
-		if setting.IsOwn && key != nil {
-			setting.Inherited = inheritedValue(key, e.ConfigSynonyms)
+		if s.IsOwn && key != nil {
+			s.Inherited = inheritedValue(key, e.ConfigSynonyms)
 		}
-		settings[e.Name] = setting
+		settings[e.Name] = s
 	}
 	return settings
 }
 
-// inheritedValue returns the value that a topic would have without its own, or nil if the synonyms do not show
-// it. They are empty for retention.ms on a broker that sets only log.retention.hours.
-func inheritedValue(key *config.Key, synonyms []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym) *string {
+// inheritedValue returns the value that a topic would have without its own, or nil if the synonyms do not
+// show it. They are empty for retention.ms on a broker that sets only log.retention.hours.
+func inheritedValue(
+	key *config.Key, synonyms []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym,
+) *string {
 	if len(key.Synonyms) == 0 && key.Check(key.Default) == nil && !key.Internal {
 		return &key.Default // No setting of the brokers changes it.
 	}

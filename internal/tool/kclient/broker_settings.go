@@ -12,7 +12,9 @@ import (
 
 // BrokerSettings returns a broker's values of some keys, without those that it lacks or hides. That needs
 // DescribeConfigs on the cluster.
-func BrokerSettings(ctx context.Context, client *kgo.Client, id int32, keys ...string) (map[string]string, error) {
+func BrokerSettings(
+	ctx context.Context, client *kgo.Client, id int32, keys ...string,
+) (map[string]string, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(id)), ConfigNames: keys,

@@ -3,8 +3,10 @@ package manifest
 import (
 	"errors"
 	"io"
+	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 
 	"go.yaml.in/yaml/v3"
 
@@ -69,6 +71,8 @@ func expandedSize(n *yaml.Node, sizes map[*yaml.Node]int) int {
 	return size
 }
 
+var slashComment = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?m)(^|\s)//`) })
+
 // failSyntax reports an error of the parser, whose text is "yaml: line N: reason" or "yaml: reason".
 func (r *reader) failSyntax(text string, err error) {
 	place, reason := desired.Place{File: r.file}, strings.TrimPrefix(err.Error(), "yaml: ")
@@ -83,6 +87,10 @@ func (r *reader) failSyntax(text string, err error) {
 		hint = `; a name that begins with * needs quotes, as in "*"`
 	case strings.Contains(text, "\n\t") && !strings.HasPrefix(strings.TrimSpace(text), "{"):
 		hint = "; YAML is indented with spaces, and this file has tabs"
+	case strings.Contains(text, "```"):
+		hint = "; remove the lines with ``` around it"
+	case slashComment().MatchString(text):
+		hint = "; a comment begins with #, and not with //"
 	case strings.Contains(text, "{{"):
 		hint = "; if this is a template, render it first"
 	}

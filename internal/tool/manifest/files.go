@@ -57,7 +57,8 @@ func findFiles(paths []string, found *desired.Findings) []string {
 func (f *finder) visit(path string, isNamed bool) {
 	f.entries++
 	place, name := desired.Place{File: path}, strings.ToLower(filepath.Base(path))
-	isWanted := isNamed || slices.Contains(extensions, filepath.Ext(name)) && !strings.HasSuffix(name, ".schema.json")
+	isSchema := strings.HasSuffix(name, ".schema.json")
+	isWanted := isNamed || slices.Contains(extensions, filepath.Ext(name)) && !isSchema
 	info, err := os.Stat(path)
 	switch {
 	case err != nil:

@@ -141,8 +141,8 @@ func (r *reader) count(n *yaml.Node, what string, limit int64) int64 {
 	return number
 }
 
-// choice returns the value of one of some words. It ignores case, hyphens and underscores, so describe-configs
-// may be written as in Apache's tools or as in the protocol.
+// choice returns the value of one of some words. It ignores case, hyphens and underscores, so
+// describe-configs may be written as in Apache's tools or as in the protocol.
 func choice[T any](r *reader, n *yaml.Node, what string, values []T, word func(T) string) (value T, ok bool) {
 	text, ok := r.text(n, what)
 	if !ok {

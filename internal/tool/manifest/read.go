@@ -29,7 +29,8 @@ type reader struct {
 	hasSection bool   // Some document has the key topics or users, even if nothing is below it.
 }
 
-// Read reads files and folders. The path "-" stands for stdin. The state is usable only if there are no errors.
+// Read reads files and folders. The path "-" stands for stdin. The state is usable only if there are no
+// errors.
 func Read(paths []string, stdin io.Reader) (*desired.State, desired.Findings) {
 	r := &reader{valuesLeft: maxValues}
 	for _, file := range findFiles(paths, &r.Findings) {

@@ -90,6 +90,8 @@ var wrongValues = map[string]string{
 	"users: {u: , 'User:u': }":                          "the user u is also named",
 	"topics:\n\ta: {}":                                  "-:2: .*tabs",
 	"users: {u: {produce: [*]}}":                        "needs quotes",
+	"```yaml\ntopics: {}\n```":                          "remove the lines",
+	"{\n// mine\n\"topics\": {}}":                       "a comment begins with #",
 	"topics: &a {b: *a}":                                "contains itself",
 	"topics: {a: {config: {retention.ms: 6m}}}":         "minutes or months",
 	"topics: {a: {config: {retention.ms: 1.000}}}":      "a duration such as",

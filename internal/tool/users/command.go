@@ -230,7 +230,8 @@ func (c *command) superUsers(ctx context.Context) map[string]bool {
 	const key = "super.users"
 	ctx, cancel := context.WithTimeout(ctx, settingsTimeout)
 	defer cancel()
-	settings, _ := kclient.BrokerSettings(ctx, c.client, c.brokers[0].NodeID, key) // The list is right without them.
+	// After an error, the list is still right.
+	settings, _ := kclient.BrokerSettings(ctx, c.client, c.brokers[0].NodeID, key)
 	for principal := range strings.SplitSeq(settings[key], ";") {
 		if name, isUser := strings.CutPrefix(strings.TrimSpace(principal), "User:"); isUser {
 			names[name] = true

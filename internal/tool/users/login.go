@@ -78,7 +78,9 @@ func Mechanism(name string) kadm.ScramMechanism { return mechanisms[name] }
 
 // NewLogin returns the change that stores a password for one mechanism.
 func NewLogin(user, mechanism, password string) kadm.UpsertSCRAM {
-	return kadm.UpsertSCRAM{User: user, Mechanism: mechanisms[mechanism], Iterations: iterations, Password: password}
+	return kadm.UpsertSCRAM{
+		User: user, Mechanism: mechanisms[mechanism], Iterations: iterations, Password: password,
+	}
 }
 
 // storePassword sends one request for each mechanism, because a request may name a user only once.
