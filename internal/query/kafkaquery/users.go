@@ -136,7 +136,11 @@ func (m usersByName) getOrAdd(name string) *User {
 }
 
 func (m usersByName) addLogins(ctx context.Context, broker kmsg.Requestor) error {
-	resp, err := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest().RequestWith(ctx, broker)
+	// An empty list asks for all users, as a null one does. Apache Kafka 4.4 never answers the null one if the
+	// caller lacks the right.
+	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
+	req.Users = []kmsg.DescribeUserSCRAMCredentialsRequestUser{}
+	resp, err := req.RequestWith(ctx, broker)
 	if err != nil {
 		return err
 	}
