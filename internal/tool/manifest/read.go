@@ -31,7 +31,8 @@ type reader struct {
 	strimzi strimziCluster
 }
 
-// Read reads files and folders. The path "-" stands for stdin. The state is usable only if there are no errors.
+// Read reads files and folders. The path "-" stands for stdin. The state is usable only if there are no
+// errors.
 func Read(paths []string, stdin io.Reader) (*desired.State, desired.Findings) {
 	return ReadForCluster(paths, stdin, "")
 }
