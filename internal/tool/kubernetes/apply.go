@@ -10,8 +10,8 @@ import (
 	"github.com/kalda/kalda/internal/tool/apply"
 )
 
-// rolloutPatience is how long the Job waits for the pods. Helm's own timeout usually ends earlier, and the Job
-// then goes on by itself.
+// rolloutPatience is how long the Job waits for the pods. Helm's own timeout usually ends earlier, and the
+// Job then goes on by itself.
 const rolloutPatience = time.Hour
 
 const applyAdvice = `The Job creates no SCRAM login, because its password would be lost with this pod.

@@ -141,7 +141,7 @@ func (r *reader) readACLRule(n *yaml.Node) (acls []rights.ACL) {
 	errorsBefore := len(r.Errors)
 	a := rights.ACL{Host: acl.Wildcard, Permission: acl.Allow}
 	var named []*yaml.Node
-	// An empty type or host is an error here. It may be a template's missing value, and its default opens access.
+	// An empty type or host is an error here. A template may have lost it, and its default opens access.
 	for _, f := range r.mapping(n, "an ACL rule") {
 		switch f.name {
 		case "type":

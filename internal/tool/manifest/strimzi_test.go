@@ -111,7 +111,7 @@ func TestStrimzi_Errors(t *testing.T) {
 		userWithRule("operation: Read"):                                  "needs a resource and operations",
 		userWithRule("operation: Read, resource: {type: topic}"):         "needs a name",
 		userWithRule("operation: All, resource: {name: a}"):              "needs a type",
-		userWithRule("operation: All, resource: {type: topic, nmae: a}"): "nmae",
+		userWithRule("operation: All, resource: {type: topic, names: a}"): "names",
 
 		kafkaUser("authorisation: {}"):                                  "authorisation",
 		kafkaUser("authorization: {type: simple}"):                      "needs type: simple, and acls",
