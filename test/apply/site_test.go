@@ -40,8 +40,12 @@ func (s *site) testAll() {
 		name string
 		run  func(*site)
 	}{
-		{"team", testTeam}, {"refusals", testRefusals}, {"pending file", testPendingFile},
-		{"running move", testRunningMove}, {"mutation quota", testMutationQuota}, {"random files", testRandomFiles},
+		{"team", testTeam},
+		{"refusals", testRefusals},
+		{"pending file", testPendingFile},
+		{"running move", testRunningMove},
+		{"mutation quota", testMutationQuota},
+		{"random files", testRandomFiles},
 	} {
 		s.t.Run(test.name, func(t *testing.T) {
 			own := *s
@@ -131,7 +135,7 @@ func newSite(t *testing.T, e *suite.Env, profile string, brokers int) *site {
 		t.Cleanup(client.Close)
 		s.admin, s.client = kadm.NewClient(client), client
 		if ids, err := kclient.BrokerIDs(e.Ctx, client); err != nil || len(ids) != brokers {
-			return fmt.Errorf("the brokers are %v, %v; want %d", ids, err, brokers)
+			return fmt.Errorf("the brokers are %v, %w; want %d", ids, err, brokers)
 		}
 		return nil
 	})

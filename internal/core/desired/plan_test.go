@@ -18,6 +18,7 @@ func inherited(value string) Setting { return Setting{Value: value} }
 func hiding(value, below string) Setting {
 	return Setting{Value: value, IsOwn: true, Inherited: &below}
 }
+
 func on(replicas ...int32) Partition {
 	return Partition{Replicas: replicas, InSync: replicas, Leader: replicas[0]}
 }

@@ -98,7 +98,7 @@ func (r Right) ACLs() []ACL {
 }
 
 // Set is all that a user may do: named rights, and plain ACLs for whatever they cannot say.
-type Set struct {
+type Set struct { //nolint:recvcheck // Only Add changes a set, and the others are called on literals.
 	Rights []Right
 	Plain  []ACL
 }

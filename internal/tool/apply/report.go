@@ -15,7 +15,6 @@ const maxRemarks = 50
 
 func printPlan(w io.Writer, plan *desired.Plan) {
 	out := bufio.NewWriter(w)
-	defer out.Flush()
 	verbs := [...]string{desired.Create: "create", desired.Change: "change", desired.Delete: "delete"}
 	for _, o := range plan.Outlines() {
 		fmt.Fprintf(out, "%s %s %s\n", verbs[o.Action], o.Kind, printable.Name(o.Name))
@@ -34,6 +33,7 @@ func printPlan(w io.Writer, plan *desired.Plan) {
 	case len(plan.Errors) == 0:
 		fmt.Fprintln(out, "No differences.")
 	}
+	_ = out.Flush() // cli.Env.Run reports output that was lost.
 }
 
 // report prints what was found before the first change, and returns an error if there are errors.
