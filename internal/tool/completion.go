@@ -13,7 +13,8 @@ import (
 
 const completionUsage = `Usage: kalda completion bash|zsh
 
-Prints a script that completes kalda's tools, sub-commands and flags, and topics and groups. To load it:
+Prints a script that completes kalda's tools, sub-commands and flags, and topics, groups and subjects.
+To load it:
   bash, in ~/.bashrc:                eval "$(kalda completion bash)"
   zsh, in ~/.zshrc after compinit:   eval "$(kalda completion zsh)"
 `
@@ -144,13 +145,14 @@ func unlistedWords(tool string) []string {
 	return strings.Fields(map[string]string{
 		"completion":             "bash zsh",
 		"container":              "kafka zookeeper configure launch cub",
-		"kubernetes":             "kafka zookeeper before-upgrade after-upgrade",
+		"kubernetes":             "kafka zookeeper before-upgrade after-upgrade apply",
 		"mirror":                 "status promote failover",
 		"zkCleanup":              "--config -n",
 		"zkCli":                  "--config -server -timeout -r -client-configuration -waitforconnection --strict --json",
 		"zkServer":               "--config " + actions,
 		"zkSnapShotToolkit":      "--config -d -json",
 		"zkTxnLogToolkit":        "--config",
+		"users":                  "create list grant revoke rotate delete",
 		"zookeeper-server-start": "-daemon",
 		"zookeeper-shell":        "-zk-tls-config-file",
 	}[tool])

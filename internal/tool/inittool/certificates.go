@@ -193,7 +193,9 @@ func (c *change) putTrust() error {
 	if c.Cluster.ZooKeeper {
 		return nil
 	}
-	return c.update(adminFile, c.Cluster.ClientSettings(forClients))
+	admin, _ := c.settings(adminFile) // The operator may have taken it away.
+	settings := append(c.Cluster.ClientSettings(forClients), c.Cluster.RegistrySettings(admin)...)
+	return c.update(adminFile, settings)
 }
 
 func (c *change) renew() error {
