@@ -35,6 +35,9 @@ type site struct {
 func TestInit(t *testing.T)   { startInitCluster(t).testAll() }
 func TestApache(t *testing.T) { startApacheCluster(t).testAll() }
 
+// TestZooKeeperMode runs on Apache Kafka 3.9 with -node apache.
+func TestZooKeeperMode(t *testing.T) { startZKModeCluster(t).testAll() }
+
 func (s *site) testAll() {
 	for _, test := range []struct {
 		name string
@@ -80,38 +83,58 @@ func startInitCluster(t *testing.T) *site {
 const (
 	adminLogin = "sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required " +
 		"username=root password=pw user_root=pw;\n"
-	scramLogin     = "sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;\n"
-	apacheSettings = `
+	scramLogin    = "sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;\n"
+	kraftSettings = `
 listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT
+authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+broker.session.timeout.ms=60000
+controller.quorum.fetch.timeout.ms=20000`
+	zkModeSettings = `
+listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT
+authorizer.class.name=kafka.security.authorizer.AclAuthorizer
+zookeeper.session.timeout.ms=60000`
+	commonSettings = `
 inter.broker.listener.name=PLAINTEXT
 sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512
 sasl.mechanism.inter.broker.protocol=PLAIN
-authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:root;User:ANONYMOUS
 default.replication.factor=3
-broker.session.timeout.ms=60000
-controller.quorum.fetch.timeout.ms=20000
 log.cleaner.dedupe.buffer.size=4000000
 listener.name.plaintext.plain.` + adminLogin +
 		"listener.name.plaintext.scram-sha-256." + scramLogin + "listener.name.plaintext.scram-sha-512." + scramLogin
 )
 
 func startApacheCluster(t *testing.T) *site {
-	e := suite.New(t)
-	c := cluster.New(e, launch.Apache)
+	c := cluster.New(suite.New(t), launch.Apache)
 	suite.Must(t, launch.Each(c.Nodes, func(n *launch.Kafka) error {
-		// Apache looks up the name of its address for every login.
-		hosts := filepath.Join(n.Dir, "hosts")
-		machine, _ := os.Hostname()
-		n.JVM += " -Djdk.net.hosts.file=" + hosts
-		if err := n.ConfigureKRaft(c.StaticQuorum() + apacheSettings); err != nil {
-			return err
-		}
-		if err := os.WriteFile(hosts, fmt.Appendf(nil, "127.0.0.1 localhost %s\n", machine), 0o600); err != nil {
+		if err := n.ConfigureKRaft(c.StaticQuorum() + kraftSettings + commonSettings); err != nil {
 			return err
 		}
 		return n.Format()
 	}))
+	return startWithPlainLogin(t, c)
+}
+
+func startZKModeCluster(t *testing.T) *site {
+	c := cluster.New(suite.New(t), *suite.Node)
+	suite.Must(t, c.StartZooKeeper(launch.Kalda, 1))
+	for _, n := range c.Nodes {
+		n.Release = "kafka-3.9"
+		suite.Must(t, n.ConfigureZKMode(c.ZKConnect, zkModeSettings+commonSettings))
+	}
+	return startWithPlainLogin(t, c)
+}
+
+// startWithPlainLogin starts nodes that have commonSettings.
+func startWithPlainLogin(t *testing.T, c *cluster.Cluster) *site {
+	e := c.Env
+	machine, _ := os.Hostname()
+	for _, n := range c.Nodes {
+		// Apache looks up the name of its address for every login.
+		hosts := filepath.Join(n.Dir, "hosts")
+		n.JVM += " -Djdk.net.hosts.file=" + hosts
+		suite.Must(t, os.WriteFile(hosts, fmt.Appendf(nil, "127.0.0.1 localhost %s\n", machine), 0o600))
+	}
 	suite.Must(t, launch.Each(c.Nodes, (*launch.Kafka).Start))
 	profile := filepath.Join(e.Work, "admin.properties")
 	text := "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n" + adminLogin +
