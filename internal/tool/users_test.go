@@ -98,3 +98,20 @@ func TestUsers_FromCreationToDeletion(t *testing.T) {
 		}
 	}
 }
+
+func TestUsers_RevokeOpensNothingToEverybody(t *testing.T) {
+	addr := porttest.Addr(t)
+	startNode(t, addr, "allow.everyone.if.no.acl.found=true",
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+	for _, c := range [][2]string{
+		{"users grant a --consume pay", "a now has the only ACL for topic pay"},
+		{"users revoke a --consume pay", "nothing was changed: read topic pay is the last ACL"},
+		{"users list a", "read topic pay"},
+		{"users grant b --consume p*", "Granted"},
+		{"users revoke a --consume pay", "Revoked"},
+	} {
+		if got := runWithProfile(t, "bootstrap.servers="+addr, c[0]); !strings.Contains(got, c[1]) {
+			t.Errorf("%s printed %q; want %q", c[0], got, c[1])
+		}
+	}
+}

@@ -247,3 +247,22 @@ func TestMovesKeepReplicasAndSpreadOverRacks(t *testing.T) {
 		}
 	}
 }
+
+func TestTheLastACLOnAResourceIsMarkedInAnOpenCluster(t *testing.T) {
+	cluster := newCluster(nil)
+	cluster.Rules.OpenWithoutACLs = true
+	for name, topic := range map[string]string{"u": "ab", "same": "ab", "wide": "c*", "narrow": "cd"} {
+		cluster.Users[name] = LiveUser{ACLs: grants(rights.Right{Name: topic})}
+	}
+	for deleted, want := range map[string]Risks{
+		"u": Deletion, "u same": Deletion | Access, "narrow": Deletion, "wide": Deletion | Access,
+	} {
+		state := &State{}
+		for name := range strings.FieldsSeq(deleted) {
+			state.Users = append(state.Users, User{Name: name, Delete: true})
+		}
+		if plan := NewPlan(state, cluster); plan.Risks() != want {
+			t.Errorf("without %s the plan is %q; want the marks %q", deleted, describe(plan), want)
+		}
+	}
+}

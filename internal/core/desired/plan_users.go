@@ -155,6 +155,26 @@ func (p *planner) compareACLs(c *UserChange, live LiveUser) {
 	}
 }
 
+// markLastACLs marks the removals after which a resource has no ACL, and is therefore open to everybody.
+func (p *planner) markLastACLs() {
+	remaining, lost := rights.Patterns{}, map[string][]rights.ACL{}
+	for _, c := range p.Users {
+		remaining.Add(c.AddACLs, nil)
+		lost[c.Name] = c.RemoveACLs
+	}
+	for name, user := range p.cluster.Users {
+		remaining.Add(user.ACLs, lost[name])
+	}
+	mark := Mark{Access, "allow.everyone.if.no.acl.found then lets everybody do everything to it"}
+	for _, c := range p.Users {
+		for _, a := range c.RemoveACLs {
+			if !remaining.Include(a.Pattern) {
+				c.addf(mark, "%s is among the last ACLs on its resource", a)
+			}
+		}
+	}
+}
+
 func (p *planner) compareQuotas(c *UserChange, live LiveUser) {
 	if p.cluster.HidesQuotas {
 		if len(c.Entry.Quotas) > 0 {

@@ -102,3 +102,24 @@ func includes(outer, inner acl.Pattern) bool {
 }
 
 func isWildcard(p acl.Pattern) bool { return p.Type == acl.Literal && p.Name == acl.Wildcard }
+
+// Patterns holds the patterns on which somebody has an ACL. With allow.everyone.if.no.acl.found, everybody
+// may do everything to a resource that none of them selects.
+type Patterns map[acl.Pattern]bool
+
+// Add adds the patterns of a user's ACLs, except for those ACLs that it is about to lose.
+func (s Patterns) Add(has, lost []ACL) {
+	for _, a := range without(has, lost) {
+		s[a.Pattern] = true
+	}
+}
+
+// Include reports whether one of the patterns selects every resource that p selects.
+func (s Patterns) Include(p acl.Pattern) bool {
+	for length := 1; length <= len(p.Name) && !isWildcard(p); length++ {
+		if s[acl.Pattern{Resource: p.Resource, Type: acl.Prefixed, Name: p.Name[:length]}] {
+			return true
+		}
+	}
+	return s[p] || s[ParsePattern(p.Resource, acl.Wildcard)]
+}

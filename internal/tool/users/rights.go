@@ -13,6 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/core/rights"
 	"github.com/kalda/kalda/internal/query/kafkaquery"
 	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/kclient"
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
@@ -23,7 +24,8 @@ func (c *command) grant(ctx context.Context) error {
 		return err
 	}
 	user := c.before.Find(c.name)
-	added := toUserACLs(rights.Grant(ACLsOf(user), requested))
+	missing := rights.Grant(ACLsOf(user), requested)
+	added := toUserACLs(missing)
 	if len(added) == 0 {
 		fmt.Fprintf(c.Out, "The user %s has these rights already.\n", c.name)
 		return nil
@@ -34,6 +36,10 @@ func (c *command) grant(ctx context.Context) error {
 	c.awaitUser(ctx, func(u kafkaquery.User) bool { return len(rights.Grant(ACLsOf(u), requested)) == 0 })
 	fmt.Fprintf(c.Out, "Granted to %s: %s.\n", c.name, describeACLs(added))
 	c.warnOfRegexps(requested)
+	if first, isFirst := c.findSoleACL(ctx, missing, nil); isFirst {
+		c.Warnf("%s now has the only ACL for %s %s. Others who relied on %s are locked out of it.",
+			c.name, rights.Word(first.Resource.String()), rights.PatternText(first.Pattern), openWithoutACLs)
+	}
 	if len(user.Mechanisms)+len(user.ACLs) == 0 {
 		c.Warnf("%s had no SCRAM login and no ACL. Check the name, unless it logs in with a certificate or a token.", c.name)
 	}
@@ -56,6 +62,10 @@ func (c *command) revoke(ctx context.Context) error {
 	has := ACLsOf(user)
 	removed := rights.Revoke(has, requested)
 	isRemoved := func(a rights.ACL) bool { return slices.Contains(removed, a) }
+	if last, isLast := c.findSoleACL(ctx, removed, removed); isLast {
+		return fmt.Errorf("nothing was changed: %s is the last ACL on its resource, which %s would then open to everybody; "+
+			"first grant another user a right to it, or use `kalda acls --remove`", last, openWithoutACLs)
+	}
 	if len(removed) > 0 {
 		var filters []kmsg.DeleteACLsRequestFilter
 		for _, a := range removed {
@@ -81,6 +91,29 @@ func (c *command) revoke(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+const openWithoutACLs = "allow.everyone.if.no.acl.found"
+
+// findSoleACL returns one of the changed ACLs that decides whether a resource is open to everybody. lost are
+// those that the user loses. It finds none unless a broker shows that openWithoutACLs is true.
+func (c *command) findSoleACL(ctx context.Context, changed, lost []rights.ACL) (_ rights.ACL, isFound bool) {
+	others := rights.Patterns{}
+	for _, u := range c.before.Users {
+		if u.Name == c.name {
+			others.Add(ACLsOf(u), lost)
+		} else {
+			others.Add(ACLsOf(u), nil)
+		}
+	}
+	i := slices.IndexFunc(changed, func(a rights.ACL) bool { return !others.Include(a.Pattern) })
+	if i < 0 || len(c.brokers) == 0 {
+		return rights.ACL{}, false
+	}
+	ctx, cancel := context.WithTimeout(ctx, settingsTimeout)
+	defer cancel()
+	settings, _ := kclient.BrokerSettings(ctx, c.client, c.brokers[0].NodeID, openWithoutACLs)
+	return changed[i], settings[openWithoutACLs] == "true"
 }
 
 func (c *command) rightsToChange() (rights.Set, error) {
