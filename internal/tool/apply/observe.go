@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -155,7 +156,10 @@ func (o *observer) readRules() {
 		least, _ := strconv.Atoi(settings[key])
 		rules.MinReplicas = max(rules.MinReplicas, least)
 	}
-	if pattern, err := regexp.Compile("^(?:" + settings[protected] + ")$"); err == nil {
+	// A stored pattern applies too, but the broker's own settings show it only if its file has none.
+	stored, _ := kclient.StoredBrokerDefaults(ctx, o.client, o.broker.ID, protected)
+	either := "^(?:" + settings[protected] + ")$|^(?:" + strings.TrimSpace(stored[protected]) + ")$"
+	if pattern, err := regexp.Compile(either); err == nil {
 		rules.Protects = pattern.MatchString
 	}
 }

@@ -15,11 +15,24 @@ import (
 func BrokerSettings(
 	ctx context.Context, client *kgo.Client, id int32, keys ...string,
 ) (map[string]string, error) {
+	return describeBroker(ctx, client.Broker(int(id)), strconv.Itoa(int(id)), keys)
+}
+
+// StoredBrokerDefaults is BrokerSettings for the defaults of all brokers, as one broker knows them.
+func StoredBrokerDefaults(
+	ctx context.Context, client *kgo.Client, id int32, keys ...string,
+) (map[string]string, error) {
+	return describeBroker(ctx, client.Broker(int(id)), "", keys)
+}
+
+func describeBroker(
+	ctx context.Context, broker kmsg.Requestor, name string, keys []string,
+) (map[string]string, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(id)), ConfigNames: keys,
+		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: name, ConfigNames: keys,
 	}}
-	resp, err := req.RequestWith(ctx, client.Broker(int(id)))
+	resp, err := req.RequestWith(ctx, broker)
 	if err != nil {
 		return nil, err
 	}
