@@ -36,6 +36,14 @@ func serveSchemas(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+func serveSchemasAfterLogin(w http.ResponseWriter, r *http.Request) {
+	if r.Header.Get("Authorization") == "" {
+		w.WriteHeader(http.StatusUnauthorized)
+		return
+	}
+	serveSchemas(w, r)
+}
+
 func invocationOf(t *testing.T, line string, props kclient.Props) *invocation {
 	spec := &opt.Spec{Flags: append(encodingFlags(), opt.Value("key", "", ""), opt.Value("key-separator", "", ""))}
 	spec.Flags = append(spec.Flags, connectionFlags()...)
@@ -176,7 +184,7 @@ func TestOpenRegistry_TakesTheBrokersLoginOnlyToTheFilesRegistry(t *testing.T) {
 		{"TLS", "--encode --command-property schema.registry.url=" + plain.URL, noLogin},
 		{"", "--encode --command-property schema.registry.url=TLS", refused},
 	} {
-		server := httptest.NewUnstartedServer(http.HandlerFunc(serveSchemas))
+		server := httptest.NewUnstartedServer(http.HandlerFunc(serveSchemasAfterLogin))
 		server.Listener = &closesFirst{Listener: server.Listener}
 		server.StartTLS()
 		defer server.Close()

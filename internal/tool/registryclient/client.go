@@ -58,7 +58,8 @@ func Open(env *cli.Env, target Target, props kclient.Props) (*client.Client, err
 		return nil, fmt.Errorf("TLS for the schema registry: %w", err)
 	}
 	if client.Includes(target.InFile, urls) {
-		if cfg.Transport, err = newInheritingTransport(env, props, cfg.Transport); err != nil {
+		cfg.Transport, err = newInheritingTransport(env, props, cfg.Transport, target.Chosen != "")
+		if err != nil {
 			return nil, fmt.Errorf("TLS for the schema registry: %w", err)
 		}
 	}

@@ -136,3 +136,41 @@ func otherAuthority(t *testing.T) string {
 	}
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 }
+
+// Release 0.5 sent no login for this command line, whatever schema.registry.url said.
+func TestOpen_KeepsThePasswordFromAChosenRegistryThatNeedsNone(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(echoLogin))
+	defer server.Close()
+	env := &cli.Env{Err: io.Discard, Getenv: func(string) string { return "" }}
+	registry, err := Open(env, Target{Chosen: server.URL, InFile: server.URL}, brokersProps())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer registry.Close()
+	got, err := registry.LookUp(t.Context(), "s", client.Candidate{Text: "text"})
+	if err != nil || got.Subject != ":" {
+		t.Errorf("the registry got the login %q, %v; want none", got.Subject, err)
+	}
+}
+
+func TestOpen_AnswersAChosenRegistryThatAsksForALogin(t *testing.T) {
+	env := &cli.Env{Err: io.Discard, Getenv: func(string) string { return "" }}
+	for _, refusal := range []int{http.StatusUnauthorized, http.StatusForbidden} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Header.Get("Authorization") == "" {
+				w.WriteHeader(refusal)
+			}
+			echoLogin(w, r)
+		}))
+		defer server.Close()
+		registry, err := Open(env, Target{Chosen: server.URL, InFile: server.URL}, brokersProps())
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := registry.LookUp(t.Context(), "s", client.Candidate{Text: "text"})
+		if err != nil || got.Subject != "u:p" || got.Text != `{"schema":"text"}` {
+			t.Errorf("after %d, the registry got %+v, %v; want the login and the body", refusal, got, err)
+		}
+		registry.Close()
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
+	"sync/atomic"
 
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/kclient"
@@ -21,12 +22,18 @@ type inheritingTransport struct {
 	// belongs to somebody else, so it gets neither the password nor the client's certificate.
 	public         http.RoundTripper
 	user, password string // empty if the brokers need none, or if the file has a login for the registry
+	// awaitsRefusal keeps the password back until the registry has refused a request without it.
+	awaitsRefusal atomic.Bool
 }
 
 // newInheritingTransport takes the transport that the file's keys for the registry describe.
-func newInheritingTransport(env *cli.Env, props kclient.Props, own http.RoundTripper,
+//
+// A command line that isChosen, that is, names the registry itself, may be older than the inheritance. Its
+// registry gets the password only if it asks for a login.
+func newInheritingTransport(env *cli.Env, props kclient.Props, own http.RoundTripper, isChosen bool,
 ) (_ http.RoundTripper, err error) {
 	t := &inheritingTransport{trusted: own}
+	t.awaitsRefusal.Store(isChosen)
 	protocol := strings.ToUpper(props["security.protocol"])
 	hasOwnLogin, brokersTLS := false, kclient.Props{}
 	for name, value := range props {
@@ -51,17 +58,23 @@ func (t *inheritingTransport) RoundTrip(req *http.Request) (*http.Response, erro
 	hasLogin := t.user != "" && req.Header.Get("Authorization") == "" // A URL may hold its own.
 	isPrivate := req.URL.Scheme == "https" || isLoopback(req.URL.Hostname())
 	first := req.Clone(req.Context())
-	if hasLogin && isPrivate {
+	isKeptBack := hasLogin && isPrivate && t.awaitsRefusal.Load()
+	if hasLogin && isPrivate && !isKeptBack {
 		first.SetBasicAuth(t.user, t.password)
 	}
 	resp, err := t.trusted.RoundTrip(first)
+	if err == nil && isKeptBack && asksForLogin(resp) {
+		_ = resp.Body.Close()
+		t.awaitsRefusal.Store(false)
+		return sendAgain(req, t)
+	}
 	whyWithheld := ""
 	if !isPrivate {
 		whyWithheld = "over plain HTTP"
 	}
 	if _, isRefused := errors.AsType[*tls.CertificateVerificationError](err); isRefused && t.public != nil {
 		whyWithheld = "to a server that the brokers' trust store refuses"
-		if resp, err = t.retryInPublic(req); err != nil {
+		if resp, err = sendAgain(req, t.public); err != nil {
 			return nil, err
 		}
 	}
@@ -72,14 +85,18 @@ func (t *inheritingTransport) RoundTrip(req *http.Request) (*http.Response, erro
 	return resp, err
 }
 
-func (t *inheritingTransport) retryInPublic(req *http.Request) (_ *http.Response, err error) {
+func asksForLogin(resp *http.Response) bool {
+	return resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden
+}
+
+func sendAgain(req *http.Request, through http.RoundTripper) (_ *http.Response, err error) {
 	again := req.Clone(req.Context())
 	if req.GetBody != nil {
 		if again.Body, err = req.GetBody(); err != nil {
 			return nil, err
 		}
 	}
-	return t.public.RoundTrip(again)
+	return through.RoundTrip(again)
 }
 
 // CloseIdleConnections lets client.Client close the connections of both transports.
