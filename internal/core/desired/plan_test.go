@@ -123,6 +123,9 @@ func TestTopics(t *testing.T) {
 	hiddenMove := func(c *Cluster) {
 		c.HidesMoves, c.Topics["t"].Partitions[0].Replicas = true, []int32{1, 2, 3}
 	}
+	oneBehind := func(c *Cluster) {
+		c.Topics["t"].Settings[keyMinISR], c.Topics["t"].Partitions[0].InSync = inherited("1"), []int32{1}
+	}
 	for _, c := range []struct {
 		entry   Topic
 		prepare func(*Cluster)
@@ -143,6 +146,7 @@ func TestTopics(t *testing.T) {
 		{Topic{Name: "t", ReplicationFactor: 3}, func(c *Cluster) { c.Allowed = 0 }, "denial"},
 		{Topic{Name: "t", ReplicationFactor: 3}, func(c *Cluster) { c.Brokers[2].IsCordoned = true }, "has 2"},
 		{Topic{Name: "t", ReplicationFactor: 1}, func(c *Cluster) { c.Brokers[0].IsCordoned = true }, "move first"},
+		{Topic{Name: "t", Config: map[string]string{keyMinISR: "2"}}, oneBehind, "1 -> 2 !access"},
 		{Topic{Name: "t", ReplicationFactor: 2}, moving, ""},
 		{Topic{Name: "t", ReplicationFactor: 3}, moving, "being reassigned"},
 		{Topic{Name: "t", ReplicationFactor: 2}, hiddenMove, "warning: topic t: its replicas were not compared"},

@@ -91,7 +91,7 @@ func markSetting(entry *Topic, live *LiveTopic, key string) Mark {
 	switch {
 	case g.isHarmful(before, after):
 		return g.Mark
-	case key == keyMinISR && isLowerLimit(after, before) && limit(after) > int64(live.fewestReplicas()):
+	case key == keyMinISR && isLowerLimit(after, before) && limit(after) > int64(live.fewestInSync()):
 		return Mark{Access, "writes with acks=all can fail until that many replicas are in sync"}
 	}
 	return Mark{}
@@ -115,6 +115,14 @@ func (t *LiveTopic) fewestReplicas() int {
 	fewest := math.MaxInt
 	for _, part := range t.Partitions {
 		fewest = min(fewest, len(part.Replicas))
+	}
+	return fewest
+}
+
+func (t *LiveTopic) fewestInSync() int {
+	fewest := math.MaxInt
+	for _, part := range t.Partitions {
+		fewest = min(fewest, len(part.InSync), len(part.Replicas))
 	}
 	return fewest
 }
