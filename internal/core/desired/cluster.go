@@ -36,6 +36,9 @@ type Rules struct {
 	Protects        func(topic string) bool // kalda.topic.rules.protected.pattern; may be nil
 	MinReplicas     int                     // the fewest that kalda.topic.rules allow
 	OpenWithoutACLs bool                    // allow.everyone.if.no.acl.found
+	// WritesDuringCopy means that new replicas count toward min.insync.replicas only once they are complete.
+	// Kalda's brokers do that. Apache's count them at once.
+	WritesDuringCopy bool
 }
 
 // Operations is a set of operations, with one bit for each, as in Kafka's protocol. A negative value means

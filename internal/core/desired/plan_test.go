@@ -123,6 +123,7 @@ func TestTopics(t *testing.T) {
 	hiddenMove := func(c *Cluster) {
 		c.HidesMoves, c.Topics["t"].Partitions[0].Replicas = true, []int32{1, 2, 3}
 	}
+	oneReplica := func(c *Cluster) { c.Topics["t"].Partitions[0] = on(1) }
 	oneBehind := func(c *Cluster) {
 		c.Topics["t"].Settings[keyMinISR], c.Topics["t"].Partitions[0].InSync = inherited("1"), []int32{1}
 	}
@@ -147,6 +148,7 @@ func TestTopics(t *testing.T) {
 		{Topic{Name: "t", ReplicationFactor: 3}, func(c *Cluster) { c.Brokers[2].IsCordoned = true }, "has 2"},
 		{Topic{Name: "t", ReplicationFactor: 1}, func(c *Cluster) { c.Brokers[0].IsCordoned = true }, "move first"},
 		{Topic{Name: "t", Config: map[string]string{keyMinISR: "2"}}, oneBehind, "1 -> 2 !access"},
+		{Topic{Name: "t", ReplicationFactor: 2}, oneReplica, "replicas: 1 -> 2 !access"},
 		{Topic{Name: "t", ReplicationFactor: 2}, moving, ""},
 		{Topic{Name: "t", ReplicationFactor: 3}, moving, "being reassigned"},
 		{Topic{Name: "t", ReplicationFactor: 2}, hiddenMove, "warning: topic t: its replicas were not compared"},
@@ -267,6 +269,17 @@ func TestTheLastACLOnAResourceIsMarkedInAnOpenCluster(t *testing.T) {
 		}
 		if plan := NewPlan(state, cluster); plan.Risks() != want {
 			t.Errorf("without %s the plan is %q; want the marks %q", deleted, describe(plan), want)
+		}
+	}
+}
+
+func TestMoreReplicasAreNotMarkedIfWritesGoOn(t *testing.T) {
+	for minISR, isKalda := range map[string]bool{"2": false, "3": true} {
+		cluster := newCluster(settings{keyMinISR: inherited(minISR)})
+		cluster.Rules.WritesDuringCopy = isKalda
+		plan := NewPlan(&State{Topics: []Topic{{Name: "t", ReplicationFactor: 3}}}, cluster)
+		if got := describe(plan); got != "replicas: 2 -> 3" {
+			t.Errorf("with %s=%s and %+v, the plan is %q; want no mark", keyMinISR, minISR, cluster.Rules, got)
 		}
 	}
 }

@@ -135,8 +135,11 @@ func (p *planner) compareReplicas(c *TopicChange, live *LiveTopic) {
 	c.ChangesReplicas = true
 	fewest, most := slices.Min(counts), slices.Max(counts)
 	var mark Mark
-	if most > wanted {
+	switch {
+	case most > wanted:
 		mark = Mark{DataLoss, "copies of the records are deleted"}
+	case fewest < minISRAfter(c.Entry, live) && !p.cluster.Rules.WritesDuringCopy:
+		mark = Mark{Access, "on Apache's brokers, writes with acks=all fail until the new replicas are in sync"}
 	}
 	if fewest == most {
 		c.addf(mark, "replicas: %d -> %d", most, wanted)
@@ -159,8 +162,7 @@ func (p *planner) checkReplicas(c *TopicChange, live *LiveTopic, isLowered bool)
 	if least := p.cluster.Rules.MinReplicas; wanted < least {
 		p.refusef(&c.Outline, "the cluster's kalda.topic.rules ask for at least %d replicas", least)
 	}
-	after, _ := valueAfter(c.Entry, live, keyMinISR)
-	if minISR, _ := strconv.Atoi(after); minISR > wanted {
+	if minISR := minISRAfter(c.Entry, live); minISR > wanted {
 		c.addf(Mark{Access, "writes with acks=all can fail"}, "%s: %d is above the replicas", keyMinISR, minISR)
 	}
 }

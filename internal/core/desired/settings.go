@@ -111,6 +111,13 @@ func valueAfter(entry *Topic, live *LiveTopic, key string) (value string, isKnow
 	return "", false
 }
 
+// minISRAfter returns 0 if the value is not known.
+func minISRAfter(entry *Topic, live *LiveTopic) int {
+	after, _ := valueAfter(entry, live, keyMinISR)
+	minISR, _ := strconv.Atoi(after)
+	return minISR
+}
+
 func (t *LiveTopic) fewestReplicas() int {
 	fewest := math.MaxInt
 	for _, part := range t.Partitions {

@@ -152,6 +152,7 @@ func (o *observer) readRules() {
 		deletion, open, protected, minReplicas, minInSync)
 	rules := &o.cluster.Rules
 	rules.ForbidsDeletion, rules.OpenWithoutACLs = settings[deletion] == "false", settings[open] == "true"
+	_, rules.WritesDuringCopy = settings[minReplicas] // Only Kalda's brokers show this key.
 	for _, key := range []string{minReplicas, minInSync} {
 		least, _ := strconv.Atoi(settings[key])
 		rules.MinReplicas = max(rules.MinReplicas, least)
