@@ -79,6 +79,8 @@ func TestSettingsAreMarkedByTheValuesInEffect(t *testing.T) {
 		{"min.insync.replicas", inherited("1"), "2", 0},
 		{"min.insync.replicas", inherited("1"), "3", Access},
 		{"max.message.bytes", inherited("1000"), "10", Access},
+		{"message.timestamp.type", hiding("LogAppendTime", "CreateTime"), removed, DataLoss},
+		{"message.timestamp.type", inherited("CreateTime"), "LogAppendTime", 0},
 		{"segment.ms", own("1000"), removed, 0},
 	} {
 		has := settings{"retention.ms": inherited("5000")}

@@ -43,6 +43,10 @@ var guards = map[string]guard{
 		Mark:      Mark{DataLoss, "other records are removed than before"},
 		isHarmful: func(before, after string) bool { return !isSameValue(keyCleanup, before, after) },
 	},
+	"message.timestamp.type": {
+		Mark:      Mark{DataLoss, "new records with old timestamps can be deleted at once"},
+		isHarmful: func(before, after string) bool { return before != after && after != "LogAppendTime" },
+	},
 	"remote.storage.enable": {
 		Mark:      Mark{DataLoss, "the records in remote storage are deleted"},
 		isHarmful: func(before, after string) bool { return before == "true" && after != "true" },
