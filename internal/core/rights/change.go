@@ -7,12 +7,16 @@ func Grant(has []ACL, wanted Set) (add []ACL) { return without(wanted.ACLs(), ha
 
 // Revoke returns the ACLs to remove, so that a user who has these ACLs no longer holds the unwanted rights.
 // An ACL stays if a right that the user keeps needs it, unless it is itself one of the unwanted plain ACLs.
+//
+// A user who may only look at topics has no part of the right to create them, and so keeps those ACLs.
 func Revoke(has []ACL, unwanted Set) (remove []ACL) {
+	isPresent := setOf(has)
+	isAbsent := func(r Right) bool { return r.Kind == Create && !isPresent[r.ACLs()[0]] }
+	held := slices.DeleteFunc(slices.Clone(unwanted.Rights), isAbsent)
 	isUnwanted := func(r Right) bool { return slices.Contains(unwanted.Rights, r) }
 	kept := slices.DeleteFunc(FromACLs(has).Rights, isUnwanted)
-	remove = without(Set{Rights: unwanted.Rights}.ACLs(), Set{Rights: kept}.ACLs())
+	remove = without(Set{Rights: held}.ACLs(), Set{Rights: kept}.ACLs())
 	remove = without(append(remove, unwanted.Plain...), nil)
-	isPresent := setOf(has)
 	return slices.DeleteFunc(remove, func(a ACL) bool { return !isPresent[a] })
 }
 

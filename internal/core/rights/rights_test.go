@@ -40,6 +40,7 @@ func TestCheckRefusesWhatIsNoNameOrPrefix(t *testing.T) {
 
 func TestRevokeKeepsWhatAnotherRightNeeds(t *testing.T) {
 	create, manage := Right{Create, "a-*"}, Right{Manage, "a-*"}
+	createOnly, lookOnly := Set{Plain: create.ACLs()[:1]}, Set{Plain: create.ACLs()[1:]}
 	for _, c := range []struct {
 		has, revoked Set
 		want         string
@@ -48,6 +49,8 @@ func TestRevokeKeepsWhatAnotherRightNeeds(t *testing.T) {
 		{setWith(create, manage), setWith(create), "[describe topic a-* describe-configs topic a-*]"},
 		{setWith(create), setWith(create), "[create topic a-* describe topic a-* describe-configs topic a-*]"},
 		{setWith(manage), setWith(create), "[]"},
+		{createOnly, setWith(create), "[create topic a-*]"},
+		{lookOnly, setWith(create), "[]"},
 	} {
 		if got := fmt.Sprint(Revoke(c.has.ACLs(), c.revoked)); got != c.want {
 			t.Errorf("Revoke(%v, %v) = %s; want %s", c.has.Rights, c.revoked.Rights, got, c.want)
