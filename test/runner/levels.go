@@ -37,7 +37,7 @@ const allMembers = `
 	zkmode-39 zkmode-tools zkmode-on-zk migrate-28 migrate-online rollback-folders rollback-features
 	chaos-canary lifecycle-oracles thirty-nodes memory-cgroup backup-s3 tiered-s3 tiered-mixed console
 	streams streams-backups streams-groups flink spring serializers secured-kafka-java secured-serializers
-	java-smoke java-tools java-groups java-share apply-apache apply-scale
+	java-smoke java-tools java-groups java-share apply-apache apply-zkmode apply-scale
 	disk-from-kalda disk-from-apache zk-disk-from-kalda zk-disk-from-apache compaction
 	differential kafka-responses zk-differential zk-words schema-formats avro avro-confluent
 	acl logins strimzi strimzi-verdicts key-stores security-parsers security-zk secured-zk-c-go

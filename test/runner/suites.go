@@ -191,6 +191,7 @@ var suites = []spec{
 
 	tests("apply", "test/apply", "Init", "", "kalda apply gives the cluster of kalda init what random files ask for, also after it is killed"),
 	tests("apply-apache", "test/apply", "Apache", java, "so it does with Apache Kafka"),
+	tests("apply-zkmode", "test/apply", "ZooKeeperMode", "", "so it does in ZooKeeper mode"),
 	tests("apply-scale", "test/apply", "Scale", "", "a plan for 10,000 topics costs at most twelve times one for 1,000"),
 	tests("console", "test/console", ".*", "chromium chromedriver prometheus promtool", "the web console in a browser, the alert rules and the dashboard"),
 	tests("drills", "test/drills", "Drills", "root unshare ip mount mkfs.ext4 prlimit ps strace", "the doctor, the console and the metric name each single fault, and its runbook clears it"),
