@@ -79,6 +79,8 @@ func TestSettingsAreMarkedByTheValuesInEffect(t *testing.T) {
 		{"min.insync.replicas", inherited("1"), "2", 0},
 		{"min.insync.replicas", inherited("1"), "3", Access},
 		{"max.message.bytes", inherited("1000"), "10", Access},
+		{"message.timestamp.type", hiding("LogAppendTime", "CreateTime"), removed, DataLoss},
+		{"message.timestamp.type", inherited("CreateTime"), "LogAppendTime", 0},
 		{"segment.ms", own("1000"), removed, 0},
 	} {
 		has := settings{"retention.ms": inherited("5000")}
@@ -123,6 +125,10 @@ func TestTopics(t *testing.T) {
 	hiddenMove := func(c *Cluster) {
 		c.HidesMoves, c.Topics["t"].Partitions[0].Replicas = true, []int32{1, 2, 3}
 	}
+	oneReplica := func(c *Cluster) { c.Topics["t"].Partitions[0] = on(1) }
+	oneBehind := func(c *Cluster) {
+		c.Topics["t"].Settings[keyMinISR], c.Topics["t"].Partitions[0].InSync = inherited("1"), []int32{1}
+	}
 	for _, c := range []struct {
 		entry   Topic
 		prepare func(*Cluster)
@@ -143,6 +149,8 @@ func TestTopics(t *testing.T) {
 		{Topic{Name: "t", ReplicationFactor: 3}, func(c *Cluster) { c.Allowed = 0 }, "denial"},
 		{Topic{Name: "t", ReplicationFactor: 3}, func(c *Cluster) { c.Brokers[2].IsCordoned = true }, "has 2"},
 		{Topic{Name: "t", ReplicationFactor: 1}, func(c *Cluster) { c.Brokers[0].IsCordoned = true }, "move first"},
+		{Topic{Name: "t", Config: map[string]string{keyMinISR: "2"}}, oneBehind, "1 -> 2 !access"},
+		{Topic{Name: "t", ReplicationFactor: 2}, oneReplica, "replicas: 1 -> 2 !access"},
 		{Topic{Name: "t", ReplicationFactor: 2}, moving, ""},
 		{Topic{Name: "t", ReplicationFactor: 3}, moving, "being reassigned"},
 		{Topic{Name: "t", ReplicationFactor: 2}, hiddenMove, "warning: topic t: its replicas were not compared"},
@@ -244,6 +252,36 @@ func TestMovesKeepReplicasAndSpreadOverRacks(t *testing.T) {
 			if !isRight {
 				t.Fatalf("Moves(%+v, %d) = %v; want the leader, the present replicas and %d racks", part, wanted, m, wantRacks)
 			}
+		}
+	}
+}
+
+func TestTheLastACLOnAResourceIsMarkedInAnOpenCluster(t *testing.T) {
+	cluster := newCluster(nil)
+	cluster.Rules.OpenWithoutACLs = true
+	for name, topic := range map[string]string{"u": "ab", "same": "ab", "wide": "c*", "narrow": "cd"} {
+		cluster.Users[name] = LiveUser{ACLs: grants(rights.Right{Name: topic})}
+	}
+	for deleted, want := range map[string]Risks{
+		"u": Deletion, "u same": Deletion | Access, "narrow": Deletion, "wide": Deletion | Access,
+	} {
+		state := &State{}
+		for name := range strings.FieldsSeq(deleted) {
+			state.Users = append(state.Users, User{Name: name, Delete: true})
+		}
+		if plan := NewPlan(state, cluster); plan.Risks() != want {
+			t.Errorf("without %s the plan is %q; want the marks %q", deleted, describe(plan), want)
+		}
+	}
+}
+
+func TestMoreReplicasAreNotMarkedIfWritesGoOn(t *testing.T) {
+	for minISR, isKalda := range map[string]bool{"2": false, "3": true} {
+		cluster := newCluster(settings{keyMinISR: inherited(minISR)})
+		cluster.Rules.WritesDuringCopy = isKalda
+		plan := NewPlan(&State{Topics: []Topic{{Name: "t", ReplicationFactor: 3}}}, cluster)
+		if got := describe(plan); got != "replicas: 2 -> 3" {
+			t.Errorf("with %s=%s and %+v, the plan is %q; want no mark", keyMinISR, minISR, cluster.Rules, got)
 		}
 	}
 }

@@ -43,6 +43,10 @@ var guards = map[string]guard{
 		Mark:      Mark{DataLoss, "other records are removed than before"},
 		isHarmful: func(before, after string) bool { return !isSameValue(keyCleanup, before, after) },
 	},
+	"message.timestamp.type": {
+		Mark:      Mark{DataLoss, "new records with old timestamps can be deleted at once"},
+		isHarmful: func(before, after string) bool { return before != after && after != "LogAppendTime" },
+	},
 	"remote.storage.enable": {
 		Mark:      Mark{DataLoss, "the records in remote storage are deleted"},
 		isHarmful: func(before, after string) bool { return before == "true" && after != "true" },
@@ -91,7 +95,7 @@ func markSetting(entry *Topic, live *LiveTopic, key string) Mark {
 	switch {
 	case g.isHarmful(before, after):
 		return g.Mark
-	case key == keyMinISR && isLowerLimit(after, before) && limit(after) > int64(live.fewestReplicas()):
+	case key == keyMinISR && isLowerLimit(after, before) && limit(after) > int64(live.fewestInSync()):
 		return Mark{Access, "writes with acks=all can fail until that many replicas are in sync"}
 	}
 	return Mark{}
@@ -111,10 +115,25 @@ func valueAfter(entry *Topic, live *LiveTopic, key string) (value string, isKnow
 	return "", false
 }
 
+// minISRAfter returns 0 if the value is not known.
+func minISRAfter(entry *Topic, live *LiveTopic) int {
+	after, _ := valueAfter(entry, live, keyMinISR)
+	minISR, _ := strconv.Atoi(after)
+	return minISR
+}
+
 func (t *LiveTopic) fewestReplicas() int {
 	fewest := math.MaxInt
 	for _, part := range t.Partitions {
 		fewest = min(fewest, len(part.Replicas))
+	}
+	return fewest
+}
+
+func (t *LiveTopic) fewestInSync() int {
+	fewest := math.MaxInt
+	for _, part := range t.Partitions {
+		fewest = min(fewest, len(part.InSync), len(part.Replicas))
 	}
 	return fewest
 }
