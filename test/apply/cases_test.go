@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/kalda/kalda/test/suite"
 )
 
@@ -133,7 +135,28 @@ func testRunningMove(s *site) {
 	s.facts()
 	s.apply("topics: {slow: {replicas: 2, config: {min.insync.replicas: 1}}}", everything, 0, "Reassigned")
 	s.expect("get-offsets --topic slow", 0, "slow:0:3000")
+
+	setRate("--add-config " + rate + "=1000")
+	s.expect("configs --alter --topic slow --add-config "+replicas+"=*", 0, "")
+	s.replaceFollower("slow")
+	s.apply("topics: {slow: {partitions: 2, config: {min.insync.replicas: 1}}}", everything, 1,
+		"nothing was changed.*would get too many replicas")
 	s.apply("topics: {slow: {delete: true}}", everything, 0, "1 deleted")
+	setRate("--delete-config " + rate)
+}
+
+// replaceFollower starts to move the second of the two replicas of partition 0 to the third broker.
+func (s *site) replaceFollower(topic string) {
+	s.t.Helper()
+	const sumOfIDs = 1 + 2 + 3
+	topics, err := s.admin.ListTopics(s.Ctx, topic)
+	suite.Must(s.t, err)
+	old := topics[topic].Partitions[0].Replicas
+	var move kadm.AlterPartitionAssignmentsReq
+	move.Assign(topic, 0, []int32{old[0], sumOfIDs - old[0] - old[1]})
+	results, err := s.admin.AlterPartitionAssignments(s.Ctx, move)
+	suite.Must(s.t, err)
+	suite.Must(s.t, results.Error())
 }
 
 // testMutationQuota creates more partitions than the quota allows at once.

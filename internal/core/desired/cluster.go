@@ -59,6 +59,7 @@ type Partition struct {
 	InSync   []int32
 	Leader   int32
 	IsMoving bool
+	Leaving  []int32 // the replicas that the reassignment will remove
 }
 
 // MayBeMoving reports whether some replica is not in sync. That is all that Metadata shows of a reassignment.

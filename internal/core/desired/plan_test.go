@@ -153,6 +153,35 @@ func TestTopics(t *testing.T) {
 	}
 }
 
+func TestNewPartitionsWaitForAMoveOfPartition0(t *testing.T) {
+	replacing := Partition{Replicas: []int32{1, 3}, Leaving: []int32{2}, IsMoving: true}
+	adding := Partition{Replicas: []int32{1, 3}, InSync: []int32{1}, IsMoving: true}
+	lagging := Partition{Replicas: []int32{1, 2}, InSync: []int32{1}}
+	oldAndNew := Partition{Replicas: []int32{1, 3, 2}, InSync: []int32{1, 2}}
+	for _, c := range []struct {
+		partitions []Partition
+		hidesMoves bool
+		replicas   int16
+		isRefused  bool
+	}{
+		{[]Partition{replacing, on(2, 3)}, false, 2, true},
+		{[]Partition{replacing}, false, 0, true},
+		{[]Partition{on(2, 3), replacing}, false, 2, false},
+		{[]Partition{adding}, false, 2, false},
+		{[]Partition{oldAndNew}, true, 2, true},
+		{[]Partition{oldAndNew, on(2, 3)}, true, 0, true},
+		{[]Partition{lagging, on(2, 3)}, true, 0, false},
+		{[]Partition{lagging}, true, 2, false},
+	} {
+		cluster := newCluster(nil)
+		cluster.Topics["t"].Partitions, cluster.HidesMoves = c.partitions, c.hidesMoves
+		plan := NewPlan(&State{Topics: []Topic{{Name: "t", Partitions: 4, ReplicationFactor: c.replicas}}}, cluster)
+		if isRefused := len(plan.Errors) > 0; isRefused != c.isRefused {
+			t.Errorf("%+v: the plan is %q; want refused = %t", c, describe(plan), c.isRefused)
+		}
+	}
+}
+
 func TestUsers(t *testing.T) {
 	write, writeAll := rights.Right{Name: "ab"}, rights.Right{Name: "a*"}
 	denial := write.ACLs()[0]

@@ -107,6 +107,32 @@ func (p *planner) comparePartitions(c *TopicChange, live *LiveTopic) {
 	default:
 		c.AddedPartitions = wanted - has
 		c.addf(Mark{Remap, "keys go to other partitions, which breaks their order"}, "partitions: %d -> %d", has, wanted)
+		p.checkGrowth(c, live)
+	}
+}
+
+// checkGrowth refuses new partitions that would get too many replicas. The controller gives them as many as
+// partition 0 has, and during a reassignment it counts the old and the new ones together. It also refuses an
+// explicit assignment of any other size.
+//
+// If the caller may not see reassignments, the only sign of one is that partition 0 has more replicas than
+// the entry or another partition.
+func (p *planner) checkGrowth(c *TopicChange, live *LiveTopic) {
+	const consequence = "so new partitions would get too many replicas; add them when that has ended"
+	if len(live.Partitions) == 0 {
+		return
+	}
+	first := live.Partitions[0]
+	usual := int(c.Entry.ReplicationFactor)
+	if usual == 0 {
+		byReplicas := func(a, b Partition) int { return len(a.Replicas) - len(b.Replicas) }
+		usual = len(slices.MinFunc(live.Partitions, byReplicas).Replicas)
+	}
+	switch {
+	case len(first.Leaving) > 0:
+		p.refusef(&c.Outline, "partition 0 is being reassigned, %s", consequence)
+	case p.cluster.HidesMoves && first.MayBeMoving() && len(first.Replicas) > usual:
+		p.refusef(&c.Outline, "partition 0 seems to be moving between brokers, %s", consequence)
 	}
 }
 

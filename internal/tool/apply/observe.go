@@ -92,7 +92,9 @@ func (o *observer) readState(state *desired.State) error {
 	if err := o.readTopics(named); err != nil {
 		return err
 	}
-	if err := o.readMoves(o.withOtherReplicas(state)); err != nil {
+	movesMatter := append(o.withOtherReplicas(state), o.withFewerPartitions(state)...)
+	slices.Sort(movesMatter)
+	if err := o.readMoves(slices.Compact(movesMatter)); err != nil {
 		return err
 	}
 	if err := o.readSettings(kept); err != nil || len(state.Users) == 0 {
@@ -106,8 +108,8 @@ func (o *observer) readState(state *desired.State) error {
 	return err
 }
 
-// withOtherReplicas returns the topics that may have another number of replicas than their entries. Only
-// those need a look at the reassignments, which takes a right on the cluster.
+// withOtherReplicas returns the topics that may have another number of replicas than their entries.
+// Those need a look at the reassignments, which takes a right on the cluster.
 func (o *observer) withOtherReplicas(state *desired.State) (names []string) {
 	for _, t := range state.Topics {
 		differs := func(p desired.Partition) bool {
@@ -115,6 +117,16 @@ func (o *observer) withOtherReplicas(state *desired.State) (names []string) {
 		}
 		live := o.cluster.Topics[t.Name]
 		if live != nil && t.ReplicationFactor > 0 && slices.ContainsFunc(live.Partitions, differs) {
+			names = append(names, t.Name)
+		}
+	}
+	return names
+}
+
+// withFewerPartitions returns the topics that are to grow. They need a look at the reassignments too.
+func (o *observer) withFewerPartitions(state *desired.State) (names []string) {
+	for _, t := range state.Topics {
+		if live := o.cluster.Topics[t.Name]; live != nil && len(live.Partitions) < int(t.Partitions) {
 			names = append(names, t.Name)
 		}
 	}

@@ -105,6 +105,7 @@ func (o *observer) readMoves(names []string) error {
 			isLeaving := func(id int32) bool { return slices.Contains(p.RemovingReplicas, id) }
 			live.Partitions[p.Partition].Replicas = slices.DeleteFunc(p.Replicas, isLeaving)
 			live.Partitions[p.Partition].IsMoving = true
+			live.Partitions[p.Partition].Leaving = p.RemovingReplicas
 		}
 	}
 	return nil
