@@ -2,6 +2,8 @@ package apply
 
 import (
 	"errors"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -17,10 +19,15 @@ const (
 	maxBatchRecords = 5000
 	// maxIdleRounds bounds how often items are sent again while none of them succeeds.
 	maxIdleRounds = 10
-	retryPause    = 300 * time.Millisecond
+	// maxTimedOutRounds is lower, because a broker waits long for the controller in each such round.
+	maxTimedOutRounds = 2
+	retryPause        = 300 * time.Millisecond
 )
 
-var errNoResult = errors.New("the broker's response has no result for it")
+var (
+	errNoResult     = errors.New("the broker's response has no result for it")
+	errNoController = errors.New("no controller answers in time; `kalda doctor` shows whether the quorum is down")
+)
 
 // operation is one kind of change, for items of type T.
 type operation[T any] struct {
@@ -65,8 +72,11 @@ func (op operation[T]) batchSize(items []T) (size int) {
 }
 
 func (op operation[T]) runBatch(items []T) (failures []failure[T], _ error) {
-	for idleRounds := 0; ; {
+	for idleRounds, timedOutRounds := 0, 0; ; {
 		results, err := op.send(items)
+		if java.IsTimeout(err) {
+			return nil, fmt.Errorf("%w (%w)", errNoController, err)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -85,8 +95,14 @@ func (op operation[T]) runBatch(items []T) (failures []failure[T], _ error) {
 		case len(again) == 0:
 			return failures, nil
 		case len(again) < len(items):
-			idleRounds = 0
+			idleRounds, timedOutRounds = 0, 0
 		default:
+			if slices.ContainsFunc(results, hasCode(kerr.RequestTimedOut)) {
+				timedOutRounds++
+			}
+			if timedOutRounds == maxTimedOutRounds {
+				return nil, errNoController
+			}
 			idleRounds++
 			time.Sleep(retryPause)
 		}
