@@ -40,7 +40,7 @@ func (a *application) execute() error {
 		a.aclStep(a.removeACLs(), acls.RemoveLast, "Removed %s."),
 	} {
 		if err := next(); err != nil {
-			return fmt.Errorf("the run has stopped, and another one will make the remaining changes: %w", err)
+			return fmt.Errorf("the run has stopped; remove the cause, and run it again for the remaining changes: %w", err)
 		}
 	}
 	if err := a.awaitBrokers(); err != nil {
