@@ -129,6 +129,25 @@ func TestSearch(t *testing.T) {
 	v.expect("/topics/t/records?single=1&offset=0&raw=1", `Value {"n":\[0\]} `)
 }
 
+// One producer's clock runs ahead, so its record ends the range early.
+func TestSearchAdmitsThatItSkipsLateRecords(t *testing.T) {
+	c := startCluster(t, clustertest.Config{Combined: 1})
+	c.CreateTopic("t", 1, 1, "retention.ms=-1")
+	var records []*kgo.Record
+	for i, second := range []int64{0, 3600, 1} {
+		at := time.Unix(1577836800+second, 0)
+		records = append(records, &kgo.Record{Topic: "t", Timestamp: at, Value: fmt.Appendf(nil, "v%d", i)})
+	}
+	check(t, c.Producer().ProduceSync(t.Context(), records...).FirstErr())
+	v := visit(t, c.Nodes[0])
+	const path = "/topics/t/records?to=2020-01-01T00:01:00Z"
+	v.expect(path, `1 record found.* after the first one that is too new were not read`, "no more")
+	_, page := v.fetch(path)
+	withLate := html.UnescapeString(firstMatch(t, `id="late" href="([^"]*)"`, page))
+	v.expect("/"+withLate, `2 records found.* no more.* v2 .* v0 `, "not read")
+	v.expect("/topics/t/records?to=2020-01-02", `3 records found.* no more`, "not read")
+}
+
 func TestLimitOfBytes(t *testing.T) {
 	c := startCluster(t, clustertest.Config{Combined: 1})
 	c.CreateTopic("t", 1, 1, "compression.type=uncompressed")

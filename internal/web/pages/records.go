@@ -63,6 +63,7 @@ type recordsPage struct {
 	NewestURL   string // the first page with these conditions
 	TailURL     string
 	DownloadURL string
+	LateURL     string         // the same search with late records, if this one may have missed some
 	NextRange   partitionRange // the following partitions of a topic that has too many for one page
 }
 
@@ -75,6 +76,9 @@ func newRecordsPage(ctx context.Context, r *request, selected *selection) *recor
 	scan := selected.newScan(r, ranges)
 	p := &recordsPage{selection: selected, Scan: scan, missing: err, MaxTime: scanTimeout}
 	p.NewestURL, p.DownloadURL = p.pageLink(r, "records", "", nil), p.pageLink(r, "download", "", nil)
+	if p.mayLackLate {
+		p.LateURL = p.NewestURL + "&late=1"
+	}
 
 	q := p.query(r, "", nil)
 	for _, unsuited := range []string{"to", "late", "mib"} { // A tail has no end, and a limit of its own.

@@ -41,6 +41,8 @@ type selection struct {
 
 	*filter
 	late bool // read past the first record that is newer than the filter's range
+	// mayLackLate is set by ranges if such a record ends a partition's range. Records behind it may still match.
+	mayLackLate bool
 
 	after, before cursor
 	topicID       string // of the topic to which the offsets of a cursor belong
@@ -169,6 +171,9 @@ func (s *selection) ranges(ctx context.Context, k *kafkaquery.Cluster) ([]kafkaq
 		firstTooNew, hasTooNew := tooNew[p]
 		if !hasStart || !hasEnd || !hasTooNew {
 			continue
+		}
+		if firstTooNew >= 0 && firstTooNew < end {
+			s.mayLackLate = true
 		}
 		for _, bound := range []int64{firstTooNew, s.before[i]} {
 			if bound >= 0 {
