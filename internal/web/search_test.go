@@ -111,6 +111,10 @@ func TestSearch(t *testing.T) {
 		other.header = http.Header{"Sec-Fetch-Site": {"cross-site"}, "Sec-Fetch-Dest": {destination}}
 		other.expect(search, status)
 	}
+	v.expect(search+"from=7d", `0 records found`)
+	if inDays := v.next(search + "to=1d"); !strings.Contains(inDays, "to=20") {
+		t.Errorf("the next page is %s; want an absolute time, so that it covers the same range", inDays)
+	}
 	second := v.next(search)
 	v.expect(second, `50 records found.* k069 .* k020`, "k070", "k019")
 	v.expect(v.next(second), `20 records found.* no more.* k019 .* k000`, "k020")

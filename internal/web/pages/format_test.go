@@ -29,6 +29,20 @@ func TestFormats(t *testing.T) {
 	}
 }
 
+func TestParseAgo(t *testing.T) {
+	const day = 24 * time.Hour
+	for text, want := range map[string]time.Duration{"7d": 7 * day, "0d": 0, "15m": 15 * time.Minute, "-2h": 2 * time.Hour} {
+		if got, ok := parseAgo(text); !ok || got != want {
+			t.Errorf("parseAgo(%q) = %v, %v; want %v", text, got, ok, want)
+		}
+	}
+	for _, text := range []string{"d", "xd", "1hd", "999999d"} {
+		if got, ok := parseAgo(text); ok {
+			t.Errorf("parseAgo(%q) = %v; want a failure", text, got)
+		}
+	}
+}
+
 func TestParseTime(t *testing.T) {
 	const want = 1740839400000
 	for _, text := range []string{

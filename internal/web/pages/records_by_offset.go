@@ -195,8 +195,8 @@ func parseTime(text string, now time.Time) (ms int64, ok bool) {
 	if ms, err := strconv.ParseInt(text, 10, 64); err == nil {
 		return ms, ms >= 0
 	}
-	if ago, err := time.ParseDuration(text); err == nil {
-		return now.Add(-ago.Abs()).UnixMilli(), true
+	if ago, isRelative := parseAgo(text); isRelative {
+		return now.Add(-ago).UnixMilli(), true
 	}
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly} {
 		if t, err := time.Parse(layout, strings.Replace(text, " ", "T", 1)); err == nil {
@@ -204,6 +204,16 @@ func parseTime(text string, now time.Time) (ms int64, ok bool) {
 		}
 	}
 	return 0, false
+}
+
+// parseAgo reads a duration such as 1h30m, or whole days such as 7d.
+func parseAgo(text string) (ago time.Duration, ok bool) {
+	if number, isDays := strings.CutSuffix(text, "d"); isDays {
+		days, err := strconv.ParseUint(number, 10, 16) // More days could overflow a Duration.
+		return time.Duration(days) * 24 * time.Hour, err == nil
+	}
+	ago, err := time.ParseDuration(text)
+	return ago.Abs(), err == nil
 }
 
 // noteOn returns what stands in place of the key and value of a marker or an unreadable batch, or "".

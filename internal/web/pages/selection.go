@@ -248,7 +248,7 @@ func (s *selection) query(r *request, cursorName string, c cursor) url.Values {
 		}
 	}
 	for name, ms := range map[string]int64{"from": s.from, "to": s.to} {
-		if _, err := time.ParseDuration(strings.TrimSpace(q.Get(name))); err == nil {
+		if _, isRelative := parseAgo(strings.TrimSpace(q.Get(name))); isRelative {
 			q.Set(name, time.UnixMilli(ms).UTC().Format(time.RFC3339Nano))
 		}
 	}
