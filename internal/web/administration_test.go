@@ -136,6 +136,7 @@ func TestChangeRights(t *testing.T) {
 	admin.form(path).submit("^400 .* neither a name nor a prefix", "kind=consume", "resource=a*b")
 	admin.form(path).submit("^400 .* kind of right", "kind=all", "resource=t")
 	admin.expect("/user/rights?name=User:alice", "^400 .* without the prefix")
+	admin.form(path+"+").submit(`^409 .* is not the user "alice"`, "kind=consume", "resource=t")
 	admin.expect("/user/rights", "^400 .* must have 1 to")
 
 	everything := admin.form(path)

@@ -3,6 +3,7 @@ package actions
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/rights"
@@ -38,6 +39,9 @@ func (c RightsChange) Hazards(allowIfNoACL bool) (warnings []string) {
 	warn := func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
 	if c.User == acl.Wildcard {
 		warn("The user * stands for every user.")
+	}
+	if trimmed := strings.TrimSpace(c.User); trimmed != c.User && len(c.Add) > 0 {
+		warn("The name %q begins or ends with a space, so this is not the user %q.", c.User, trimmed)
 	}
 	for _, r := range c.Granted {
 		if r.Name == acl.Wildcard {
