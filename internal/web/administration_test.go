@@ -61,6 +61,9 @@ func TestAddPartitionsAndDeleteATopic(t *testing.T) {
 	expectLogged(c, c.Nodes[0], `action done.* action=add-partitions target=t .*before=2 partitions=3`)
 
 	v.expect(deletion, "cannot be undone .* g Empty")
+	c.Produce("kept", 0, "looked at")
+	v.expect("/topics/kept/records", "looked at")
+	v.expect("/topics/kept/delete", "or users of a console, have just read it")
 	for _, typed := range []string{"", "T", "kept"} {
 		v.form(deletion).submit("^400 .* Nothing is deleted", "confirm="+typed)
 	}
