@@ -61,6 +61,9 @@ func TestAddPartitionsAndDeleteATopic(t *testing.T) {
 	expectLogged(c, c.Nodes[0], `action done.* action=add-partitions target=t .*before=2 partitions=3`)
 
 	v.expect(deletion, "cannot be undone .* g Empty")
+	c.Produce("kept", 0, "looked at")
+	v.expect("/topics/kept/records", "looked at")
+	v.expect("/topics/kept/delete", "or users of a console, have just read it")
 	for _, typed := range []string{"", "T", "kept"} {
 		v.form(deletion).submit("^400 .* Nothing is deleted", "confirm="+typed)
 	}
@@ -136,6 +139,7 @@ func TestChangeRights(t *testing.T) {
 	admin.form(path).submit("^400 .* neither a name nor a prefix", "kind=consume", "resource=a*b")
 	admin.form(path).submit("^400 .* kind of right", "kind=all", "resource=t")
 	admin.expect("/user/rights?name=User:alice", "^400 .* without the prefix")
+	admin.form(path+"+").submit(`^409 .* is not the user "alice"`, "kind=consume", "resource=t")
 	admin.expect("/user/rights", "^400 .* must have 1 to")
 
 	everything := admin.form(path)

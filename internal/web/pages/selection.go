@@ -41,6 +41,8 @@ type selection struct {
 
 	*filter
 	late bool // read past the first record that is newer than the filter's range
+	// mayLackLate is set by ranges if such a record ends a partition's range. Records behind it may still match.
+	mayLackLate bool
 
 	after, before cursor
 	topicID       string // of the topic to which the offsets of a cursor belong
@@ -170,6 +172,9 @@ func (s *selection) ranges(ctx context.Context, k *kafkaquery.Cluster) ([]kafkaq
 		if !hasStart || !hasEnd || !hasTooNew {
 			continue
 		}
+		if firstTooNew >= 0 && firstTooNew < end {
+			s.mayLackLate = true
+		}
 		for _, bound := range []int64{firstTooNew, s.before[i]} {
 			if bound >= 0 {
 				end = min(end, bound)
@@ -243,7 +248,7 @@ func (s *selection) query(r *request, cursorName string, c cursor) url.Values {
 		}
 	}
 	for name, ms := range map[string]int64{"from": s.from, "to": s.to} {
-		if _, err := time.ParseDuration(strings.TrimSpace(q.Get(name))); err == nil {
+		if _, isRelative := parseAgo(strings.TrimSpace(q.Get(name))); isRelative {
 			q.Set(name, time.UnixMilli(ms).UTC().Format(time.RFC3339Nano))
 		}
 	}
