@@ -40,3 +40,18 @@ func TestNodesOfAnEarlierClusterKeepItsConsole(t *testing.T) {
 		}
 	}
 }
+
+func TestAnAddedNodeWithoutALoginGetsNoOpenConsole(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const waiver = " --override kalda.http.anonymous.enable=true"
+	run(t, Run, "c --nodes a,b,c", 0)
+	run(t, Run, "c --add d"+waiver, 0)
+	run(t, Run, "c --add e --override kalda.console.contents=all"+waiver, 0)
+	for host, want := range map[string]string{"d": "", "e": "kalda.console.contents=all"} {
+		text := content(t, "c/"+host+"/server.properties")
+		got := regexp.MustCompile(`kalda\.console\.(contents|actions)=.*`).FindAllString(text, -1)
+		if strings.Join(got, " ") != want {
+			t.Errorf("the file of %s has %q; want %q", host, got, want)
+		}
+	}
+}

@@ -32,8 +32,12 @@ func (c *change) putNode(n setup.Node, settings setup.File) error {
 	if c.exists(c.configFile(n)) {
 		return fmt.Errorf("%s exists already: move it away first", c.path(n.Host))
 	}
-	values := settings.Values()
-	for _, override := range c.options.AllValues("override") {
+	values, overrides := settings.Values(), c.options.AllValues("override")
+	if c.Cluster.OpenConsole && setup.WaivesLogin(overrides) { // The console was opened only for logins.
+		delete(values, "kalda.console.contents")
+		delete(values, "kalda.console.actions")
+	}
+	for _, override := range overrides {
 		key, value, ok := strings.Cut(override, "=")
 		key = strings.TrimSpace(key)
 		if !ok || key == "" {
