@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -118,4 +119,27 @@ func TestRecordsAreReadableAndFound(t *testing.T) {
 		}
 	}
 	v.expect("/topics/t/search?field=a..b", `^400 .* a name is missing`)
+}
+
+func TestNewestRecordsReadLittleOfEachPartition(t *testing.T) {
+	const partitions = 100
+	c := startCluster(t, clustertest.Config{Combined: 1})
+	c.CreateTopic("t", partitions, 1, "retention.ms=-1")
+	producer := c.Producer()
+	for round := range 50 { // Each round adds one batch to each partition.
+		var records []*kgo.Record
+		for p := range partitions {
+			i := round*partitions + p
+			records = append(records, &kgo.Record{
+				Topic: "t", Partition: int32(p), Timestamp: time.Unix(1577836800+int64(i), 0), Key: fmt.Appendf(nil, "k%04d", i),
+			})
+		}
+		check(t, producer.ProduceSync(t.Context(), records...).FirstErr())
+	}
+	v := visit(t, c.Nodes[0])
+	v.expect("/topics/t/records", `50 records found.* k4999 .* k4950 `, "k4949")
+	read := firstMatch(t, `Read ([\d,]+) `, v.get("/topics/t/records"))
+	if n, _ := strconv.Atoi(strings.ReplaceAll(read, ",", "")); n > 1500 {
+		t.Errorf("the page read %s records to show 50; want at most 1,500", read)
+	}
 }

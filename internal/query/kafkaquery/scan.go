@@ -38,7 +38,8 @@ type Scan struct {
 	codec batch.Decompressor
 	errs  []error
 	// denied is the error of Check, or a broker's refusal of the topic.
-	denied error
+	denied  error
+	isBrief bool // it is a result of NewBriefScan
 }
 
 // NewScan prepares a scan, which must be closed.
@@ -46,9 +47,12 @@ func (c *Cluster) NewScan(ranges []Range, maxBytes int64) *Scan {
 	return c.newScan(ranges, maxBytes, maxScanConnections)
 }
 
-// NewBriefScan is NewScan for an ordinary page. More of those run at once, so it keeps only one buffer.
+// NewBriefScan is NewScan for an ordinary page, which keeps every record that it sees. More of those run at
+// once, so it has only one buffer.
 func (c *Cluster) NewBriefScan(ranges []Range, maxBytes int64) *Scan {
-	return c.newScan(ranges, maxBytes, 1)
+	s := c.newScan(ranges, maxBytes, 1)
+	s.isBrief = true
+	return s
 }
 
 func (c *Cluster) newScan(ranges []Range, maxBytes, connections int64) *Scan {

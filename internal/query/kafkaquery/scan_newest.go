@@ -16,6 +16,8 @@ const (
 	// frontierRecords is how many of a window's first records estimate the time of the records before it. With
 	// only one, a single wrong timestamp would make the rest of the partition seem old.
 	frontierRecords = 16
+	// sampleWindow is the first window of a brief scan of so many partitions that each has few of the hits.
+	sampleWindow = 4
 )
 
 type hit[T any] struct {
@@ -40,9 +42,13 @@ type backwardReader[T any] struct {
 // the hits. Timestamps decide only between partitions: within one, a lower offset counts as older. So the
 // hits of a partition are always all its matches from some offset on, which becomes the End of its range.
 func Newest[T any](ctx context.Context, s *Scan, count int, keep func(Partition, *Record) (T, bool)) []T {
+	window := int64(count)
+	if s.isBrief && 2*len(s.Ranges) >= count {
+		window = sampleWindow
+	}
 	readers := make([]*backwardReader[T], len(s.Ranges))
 	for i := range readers {
-		readers[i] = &backwardReader[T]{Range: &s.Ranges[i], frontier: math.MaxInt64, window: int64(count)}
+		readers[i] = &backwardReader[T]{Range: &s.Ranges[i], frontier: math.MaxInt64, window: window}
 	}
 	// MaxBytes applies only after a whole window with records, so that repeated scans reach the end.
 	for found, advanced := 0, false; !s.Limited; {

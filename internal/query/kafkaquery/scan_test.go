@@ -167,3 +167,26 @@ func TestNewestStopsNearItsByteLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestBriefPagesOfManyPartitionsAreNewestFirst(t *testing.T) {
+	for seed := range uint64(20) {
+		random := rand.New(rand.NewPCG(seed, 2))
+		l := &fakeLogs{batches: map[int32][]batch.View{}}
+		for p := range int32(40) {
+			l.ranges = append(l.ranges, Range{Partition: Partition{"t", p}})
+		}
+		for now := range int64(500) {
+			r := &l.ranges[random.IntN(1+random.IntN(len(l.ranges)))] // Low partitions get more records.
+			l.add(t, r.Index, r.End, []batch.Record{{Key: []byte("k"), TimestampDelta: now}})
+			l.matches = slices.Insert(l.matches, 0, position{r.Index, r.End, now})
+			r.End++
+		}
+		for want := range slices.Chunk(l.matches, 50) {
+			s := l.scan(math.MaxInt64)
+			s.isBrief = true
+			if got := Newest(t.Context(), s, 50, keepKeyed); !slices.Equal(got, want) {
+				t.Fatalf("seed %d: got %v, want %v", seed, got, want)
+			}
+		}
+	}
+}
