@@ -4,6 +4,7 @@ package web_test
 
 import (
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -163,4 +164,17 @@ func TestAdministrationNeverUsesTheNodesRights(t *testing.T) {
 		v.form(path).submit(`^503 .* cannot make changes in a user's name`, adminFields...)
 	}
 	v.expect("/topics/t", "^200 .* Partitions 1 ")
+}
+
+func TestDeletionSaysThatOtherGroupsMayReadTheTopic(t *testing.T) {
+	c := startWithACLs(t, clustertest.Config{Controllers: 1, Brokers: 1}, enableActions)
+	c.CreateTopic("t", 1, 1)
+	commit(c, "t", map[string]int64{"other-team": 0})
+	grant(t, c, kadm.NewACLs().Topics("t"), "alice", "*", kadm.OpDelete)
+	v := visit(t, c.Node(2))
+	v.as("node", "n").expect("/topics/t/delete", "^200 .* other-team Empty")
+	v.as("alice", "a").expect("/topics/t/delete", "^200 .* No groups to show", "other-team")
+	if page := v.as("alice", "a").get("/topics/t/delete"); !strings.Contains(page, "Other teams' groups may read") {
+		t.Errorf("want a warning that the list of groups may be incomplete, in: %s", page)
+	}
 }
