@@ -3,13 +3,22 @@
 package web_test
 
 import (
+	"errors"
+	"net/netip"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/principal"
+	"github.com/kalda/kalda/internal/kafka/authorizer"
+	"github.com/kalda/kalda/internal/query/kafkaquery"
 	"github.com/kalda/kalda/internal/testing/clustertest"
+	"github.com/kalda/kalda/internal/web/actions"
 )
 
 const enableAnonymousAdmin = "kalda.console.anonymous.admin.enable=true"
@@ -176,5 +185,35 @@ func TestDeletionSaysThatOtherGroupsMayReadTheTopic(t *testing.T) {
 	v.as("alice", "a").expect("/topics/t/delete", "^200 .* No groups to show", "other-team")
 	if page := v.as("alice", "a").get("/topics/t/delete"); !strings.Contains(page, "Other teams' groups may read") {
 		t.Errorf("want a warning that the list of groups may be incomplete, in: %s", page)
+	}
+}
+
+// The form checks the topic's id against its node's metadata, which may be behind the controller's.
+func TestDeletionSparesATopicThatTheNodeHasNotSeenYet(t *testing.T) {
+	c := startCluster(t, clustertest.Config{ZooKeepers: 1, Brokers: 1})
+	c.CreateTopic("t", 1, 1)
+	n := c.Node(1)
+	outdated := n.Server().Image()
+	_, err := c.Admin().DeleteTopic(t.Context(), "t")
+	check(t, err)
+	c.AwaitNoZnode("/brokers/topics/t")
+	c.CreateTopic("t", 1, 1)
+	c.Produce("t", 0, "kept")
+
+	pool := kafkaquery.New(kafkaquery.Config{
+		Image: func() *meta.Image { return outdated }, Self: 1, Network: c.Net.Host(clustertest.ClientHost),
+		Addr: func(meta.NodeID) (string, error) { return n.Addr(), nil },
+	})
+	defer pool.Close()
+	var noACLs *authorizer.Authorizer
+	cluster, release := pool.As(noACLs.Session(principal.User("alice"), netip.IPv6Loopback()))
+	defer release()
+	controller := func() meta.NodeID { return 1 }
+	err = actions.DeleteTopic(t.Context(), cluster, controller, outdated.Topic("t"))
+	if !errors.As(err, new(kerr.Code)) {
+		t.Fatalf("DeleteTopic() = %v; want the broker to refuse the earlier topic's id", err)
+	}
+	if got := c.Consume("t", 0); !slices.Equal(got, []string{"kept"}) {
+		t.Errorf("the new topic holds %q; want its one record", got)
 	}
 }

@@ -95,17 +95,13 @@ func AddPartitions(
 	return resultOf(answers[0].ErrorCode, answers[0].ErrorMessage)
 }
 
-// DeleteTopic deletes a topic by its id, so that a newer one with the same name is safe. In ZooKeeper mode,
-// where a topic may lack an id, it uses the name. controller is as for CreateTopic.
+// DeleteTopic deletes a topic by its id, so that a newer one with the same name is safe. controller is as
+// for CreateTopic.
 func DeleteTopic(
 	ctx context.Context, c *kafkaquery.Cluster, controller func() meta.NodeID, t *meta.Topic,
 ) error {
-	target := kmsg.DeleteTopicsRequestTopic{TopicID: t.ID}
-	if controller != nil {
-		target = kmsg.DeleteTopicsRequestTopic{Topic: &t.Name}
-	}
 	req := &kmsg.DeleteTopicsRequest{TimeoutMillis: brokerTimeoutMs}
-	req.Topics = append(req.Topics, target)
+	req.Topics = append(req.Topics, kmsg.DeleteTopicsRequestTopic{TopicID: t.ID})
 	resp, err := writeToController(ctx, c, controller, req)
 	if err != nil {
 		return explainOldBroker(err)
