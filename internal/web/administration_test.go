@@ -16,7 +16,6 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/principal"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
-	"github.com/kalda/kalda/internal/query/kafkaquery"
 	"github.com/kalda/kalda/internal/testing/clustertest"
 	"github.com/kalda/kalda/internal/web/actions"
 )
@@ -192,19 +191,14 @@ func TestDeletionSaysThatOtherGroupsMayReadTheTopic(t *testing.T) {
 func TestDeletionSparesATopicThatTheNodeHasNotSeenYet(t *testing.T) {
 	c := startCluster(t, clustertest.Config{ZooKeepers: 1, Brokers: 1})
 	c.CreateTopic("t", 1, 1)
-	n := c.Node(1)
-	outdated := n.Server().Image()
+	outdated := c.Node(1).Server().Image()
 	_, err := c.Admin().DeleteTopic(t.Context(), "t")
 	check(t, err)
 	c.AwaitNoZnode("/brokers/topics/t")
 	c.CreateTopic("t", 1, 1)
 	c.Produce("t", 0, "kept")
 
-	pool := kafkaquery.New(kafkaquery.Config{
-		Image: func() *meta.Image { return outdated }, Self: 1, Network: c.Net.Host(clustertest.ClientHost),
-		Addr: func(meta.NodeID) (string, error) { return n.Addr(), nil },
-	})
-	defer pool.Close()
+	pool := newPool(t, c, func() *meta.Image { return outdated })
 	var noACLs *authorizer.Authorizer
 	cluster, release := pool.As(noACLs.Session(principal.User("alice"), netip.IPv6Loopback()))
 	defer release()

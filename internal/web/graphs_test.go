@@ -5,13 +5,17 @@ package web_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/query/kafkaquery"
 	"github.com/kalda/kalda/internal/testing/clustertest"
+	"github.com/kalda/kalda/internal/web/laghistory"
 )
 
 func TestTopicGraphCoversEveryBroker(t *testing.T) {
@@ -53,4 +57,39 @@ func TestLagGraphShowsOnlyTheUsersTopics(t *testing.T) {
 	commit(c, "salaries", map[string]int64{"g": 5})
 	admin.expect(path, `Lag, records 0 8 4 0 `) // The axis still fits the past.
 	alice.expect(path, `Lag, records 0 3 1.5 0 `, "salaries")
+}
+
+// newPool returns the queries of a console whose only broker is node 1.
+func newPool(t *testing.T, c *clustertest.Cluster, image func() *meta.Image) *kafkaquery.Pool {
+	pool := kafkaquery.New(kafkaquery.Config{
+		Image: image, Self: 1, Network: c.Net.Host(clustertest.ClientHost),
+		Addr: func(meta.NodeID) (string, error) { return c.Node(1).Addr(), nil },
+	})
+	t.Cleanup(pool.Close)
+	return pool
+}
+
+// A visitor who sees only a part of a group can have it watched, however wide it is.
+func TestLagSamplesOfAWideGroupReadNoRecords(t *testing.T) {
+	c := startCluster(t, clustertest.Config{Combined: 1})
+	c.CreateTopic("t", 1, 1)
+	c.Produce("t", 0, "a")
+	commit(c, "t", map[string]int64{"narrow": 0, "wide": 0})
+	for _, topic := range []string{"a", "b", "c", "d", "e"} {
+		c.CreateTopic(topic, laghistory.MaxPartitions/5, 1)
+		commit(c, topic, map[string]int64{"wide": 0})
+	}
+	sample := laghistory.FromCluster(newPool(t, c, c.Node(1).Server().Image).AsNode())
+	for group, wantAge := range map[string]bool{"narrow": true, "wide": false} {
+		var got laghistory.Sample
+		c.Eventually(func(ctx context.Context) error {
+			if got = sample(ctx, group, "classic")["t"]; got.Records != 1 {
+				return fmt.Errorf("the sample of %s is %+v; want a lag of 1", group, got)
+			}
+			return nil
+		})
+		if hasAge := got.Age != kafkaquery.Unknown; hasAge != wantAge {
+			t.Errorf("the sample of %s is %+v; want it to have an age: %v", group, got, wantAge)
+		}
+	}
 }

@@ -24,7 +24,8 @@ const (
 	MaxSamples = 360 // one hour
 	MaxGroups  = 32  // Beyond that, the group that was looked at least recently is forgotten.
 	MaxTopics  = 64  // of one group
-	// MaxPartitions bounds the work of one sample. Callers do not watch a group that reads more.
+	// MaxPartitions bounds the work of one sample. Callers do not watch a group that reads more. They may see
+	// only a part of it, so the sample of such a group also leaves out the ages, each of which reads a log.
 	MaxPartitions = 5000
 
 	watchTime     = MaxSamples * Interval

@@ -15,7 +15,9 @@ func FromCluster(c *kafkaquery.Cluster) Source {
 		// Each failure leaves its values unknown. The group's page makes the same calls, and shows their errors.
 		_ = survey.LoadMembers(ctx, groups)
 		_ = survey.LoadLag(ctx, groups, kafkaquery.AllTopics)
-		_ = survey.LoadAges(ctx, groups)
+		if len(g.Offsets) <= MaxPartitions {
+			_ = survey.LoadAges(ctx, groups)
+		}
 		return ByTopic(g)
 	}
 }
