@@ -152,6 +152,29 @@ func TestSearchAdmitsThatItSkipsLateRecords(t *testing.T) {
 	v.expect("/topics/t/records?to=2020-01-02", `3 records found.* no more`, "not read")
 }
 
+func TestTailSkipsTheOldRecordsOfAPartitionThatReturns(t *testing.T) {
+	c := startCluster(t, clustertest.Config{Controllers: 1, Brokers: 2})
+	c.CreateTopic("t", 2, 1)
+	c.Produce("t", 0, "old-0")
+	c.Produce("t", 1, "old-1")
+	staying, leaving := c.Leader("t", 0), c.Leader("t", 1)
+	v := visit(t, staying)
+	v.expect("/topics/t/tail", `old-1`)
+	leaving.Stop()
+	tail := v.next(v.next("/topics/t/tail")) // The partition also misses a poll.
+
+	leaving.Start()
+	c.Produce("t", 1, "new-1") // It precedes the next poll, as it does while a tail is paused.
+	v.expect(tail, `new-1`, "old-0", "old-1")
+	tail = v.next(tail)
+	if strings.Contains(tail, "opened=") {
+		t.Errorf("the next poll is %s; want only offsets, since every partition has answered", tail)
+	}
+	c.Produce("t", 1, "new-2")
+	v.expect(tail, `new-2`, "new-1", "old-1")
+	v.expect(tail+"&opened=never", `^400`)
+}
+
 func TestLimitOfBytes(t *testing.T) {
 	c := startCluster(t, clustertest.Config{Combined: 1})
 	c.CreateTopic("t", 1, 1, "compression.type=uncompressed")

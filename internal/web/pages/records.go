@@ -204,6 +204,7 @@ func tailPage(ctx context.Context, r *request) (any, error) {
 	if isOfEarlierTopic(r, t) {
 		r.warn(errRecreated)
 		r.Query.Del("id")
+		r.Query.Del("opened")
 		r.Query.Set("after", "") // All records of the new topic are new.
 	}
 	selected, err := newSelection(r, maxTailMiB)
@@ -213,8 +214,23 @@ func tailPage(ctx context.Context, r *request) (any, error) {
 	p := newRecordsPage(ctx, r, selected)
 	defer p.Scan.Close()
 	p.Following = true
-	p.Next = p.pageLink(r, "tail", "after", p.advance(p.after, p.Scan.Ranges, endOf))
+	p.Next = p.nextPoll(r)
 	p.readNewest(ctx)
 	r.warn(errors.Join(p.missing, p.Scan.Err(), p.undecodedWarning()))
 	return p, nil
+}
+
+// nextPoll returns the address at which a tail goes on. While a partition has never answered, the address
+// also says when the tail was opened.
+func (p *recordsPage) nextPoll(r *request) string {
+	after := p.advance(p.after, p.Scan.Ranges, endOf)
+	link := p.pageLink(r, "tail", "after", after)
+	opened := p.opened
+	if isFirstPage := !r.Query.Has("after"); isFirstPage {
+		opened = r.Now.UnixMilli()
+	}
+	if opened > 0 && slices.Contains(after, kafkaquery.Unknown) {
+		link += fmt.Sprintf("&opened=%d", opened)
+	}
+	return link
 }

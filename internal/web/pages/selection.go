@@ -46,6 +46,9 @@ type selection struct {
 
 	after, before cursor
 	topicID       string // of the topic to which the offsets of a cursor belong
+	// opened is when a live tail began, in Unix milliseconds, if some partition has not answered since then.
+	// Such a partition has no offset in after, so its timestamps tell which records are new. Otherwise it is 0.
+	opened int64
 }
 
 // cursor holds an offset, or Unknown, for each partition of a selection.
@@ -101,10 +104,11 @@ func newSelection(r *request, maxMiB int) (*selection, error) {
 	if s.partitions, err = selectPartitions(t, strings.TrimSpace(q.Get("partition"))); err != nil {
 		return nil, err
 	}
-	var errs [3]error
+	var errs [4]error
 	s.filter, errs[0] = newFilter(r, t.Name)
 	s.after, errs[1] = parseCursor(q.Get("after"), len(s.partitions))
 	s.before, errs[2] = parseCursor(q.Get("before"), len(s.partitions))
+	s.opened, errs[3] = r.timeParameter("opened", 0)
 	if err := cmp.Or(errs[:]...); err != nil {
 		return nil, err
 	}
@@ -185,11 +189,43 @@ func (s *selection) ranges(ctx context.Context, k *kafkaquery.Cluster) ([]kafkaq
 		}
 		ranges = append(ranges, kafkaquery.Range{Partition: p, Start: max(start, s.after[i]), End: end})
 	}
-	err := errors.Join(endErr, startErr, newErr)
+	ranges, openedErr := s.skipBeforeOpening(ctx, k, ranges)
+	err := errors.Join(endErr, startErr, newErr, openedErr)
 	if err == nil && len(ranges) < len(s.partitions) {
 		err = errors.New("a leader did not report all of its partitions")
 	}
 	return ranges, err
+}
+
+// skipBeforeOpening moves the start of each partition that a live tail has not read yet to the time at which
+// the tail was opened. It leaves out those whose leaders do not answer.
+func (s *selection) skipBeforeOpening(
+	ctx context.Context, k *kafkaquery.Cluster, ranges []kafkaquery.Range,
+) (kept []kafkaquery.Range, _ error) {
+	isUnread := func(r kafkaquery.Range) bool { return s.after[r.Index-s.FirstPartition()] < 0 }
+	var unread []kafkaquery.Partition
+	for _, r := range ranges {
+		if isUnread(r) {
+			unread = append(unread, r.Partition)
+		}
+	}
+	if s.opened == 0 || len(unread) == 0 {
+		return ranges, nil
+	}
+	firstNew, err := k.Offsets(ctx, unread, s.opened)
+	for _, r := range ranges {
+		switch offset, hasAnswered := firstNew[r.Partition]; {
+		case !isUnread(r):
+		case !hasAnswered:
+			continue
+		case offset < 0: // All records are older.
+			r.Start = r.End
+		default:
+			r.Start = max(r.Start, offset)
+		}
+		kept = append(kept, r)
+	}
+	return kept, err
 }
 
 // newScan returns a scan that ends with the user's login, or with the topic.
@@ -241,7 +277,7 @@ func (s *selection) link(r *request, view, cursorName string, c cursor) string {
 func (s *selection) query(r *request, cursorName string, c cursor) url.Values {
 	q := maps.Clone(r.Query)
 	for name := range q {
-		ofCursor := name == "after" || name == "before" || name == "id"
+		ofCursor := name == "after" || name == "before" || name == "id" || name == "opened"
 		isUnused := strings.Join(q[name], "") == "" && name != "raw" && name != "late"
 		if ofCursor || isUnused {
 			q.Del(name)
