@@ -81,6 +81,11 @@ func TestSettingsAreMarkedByTheValuesInEffect(t *testing.T) {
 		{"max.message.bytes", inherited("1000"), "10", Access},
 		{"message.timestamp.type", hiding("LogAppendTime", "CreateTime"), removed, DataLoss},
 		{"message.timestamp.type", inherited("CreateTime"), "LogAppendTime", 0},
+		{"flush.messages", hiding("1", "9223372036854775807"), removed, DataLoss},
+		{"flush.messages", inherited("9223372036854775807"), "1", 0},
+		{"flush.ms", own("100"), "5000", DataLoss},
+		{"flush.ms", own("100"), "0", 0},
+		{"message.timestamp.difference.max.ms", inherited("9223372036854775807"), "1000", Access},
 		{"segment.ms", own("1000"), removed, 0},
 	} {
 		has := settings{"retention.ms": inherited("5000")}

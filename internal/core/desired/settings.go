@@ -28,6 +28,7 @@ type guard struct {
 var (
 	deletesRecords = Mark{DataLoss, "older records can be deleted"}
 	compactsSooner = Mark{DataLoss, "records are compacted away sooner"}
+	syncsLater     = Mark{DataLoss, "a power cut can take more records, because they are synced later"}
 	refusesRecords = Mark{Access, "records that are accepted now can be refused"}
 )
 
@@ -36,6 +37,8 @@ var guards = map[string]guard{
 	"retention.bytes":       {Mark: deletesRecords, isHarmful: isLowerLimit},
 	"local.retention.ms":    {Mark: deletesRecords, isHarmful: isLowerLimit},
 	"local.retention.bytes": {Mark: deletesRecords, isHarmful: isLowerLimit},
+	"flush.messages":        {Mark: syncsLater, isHarmful: isHigherLimit},
+	"flush.ms":              {Mark: syncsLater, isHarmful: isHigherLimit},
 	"delete.retention.ms":   {Mark: compactsSooner, isHarmful: isLowerLimit, onlyCompacted: true},
 	"min.compaction.lag.ms": {Mark: compactsSooner, isHarmful: isLowerLimit, onlyCompacted: true},
 	"max.compaction.lag.ms": {Mark: compactsSooner, isHarmful: isLowerLimit, onlyCompacted: true},
@@ -61,6 +64,8 @@ var guards = map[string]guard{
 	"max.decompressed.message.bytes":  {Mark: refusesRecords, isHarmful: isLowerLimit},
 	"message.timestamp.before.max.ms": {Mark: refusesRecords, isHarmful: isLowerLimit},
 	"message.timestamp.after.max.ms":  {Mark: refusesRecords, isHarmful: isLowerLimit},
+	// Kafka 3 has this key for both directions.
+	"message.timestamp.difference.max.ms": {Mark: refusesRecords, isHarmful: isLowerLimit},
 }
 
 // IsGuarded reports whether a plan may need a topic's value of this key, even if no file names the key.
@@ -139,6 +144,8 @@ func (t *LiveTopic) fewestInSync() int {
 }
 
 func isLowerLimit(before, after string) bool { return limit(after) < limit(before) }
+
+func isHigherLimit(before, after string) bool { return limit(after) > limit(before) }
 
 // limit reads a number of which every negative value means no limit.
 func limit(value string) int64 {
