@@ -109,6 +109,7 @@ func TestUsers_RevokeOpensNothingToEverybody(t *testing.T) {
 		{"users list a", "read topic pay"},
 		{"users grant b --consume p*", "Granted"},
 		{"users revoke a --consume pay", "Revoked"},
+		{"users delete b", "b had the last ACL for topic p*"},
 	} {
 		if got := runWithProfile(t, "bootstrap.servers="+addr, c[0]); !strings.Contains(got, c[1]) {
 			t.Errorf("%s printed %q; want %q", c[0], got, c[1])

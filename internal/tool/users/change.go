@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/core/rights"
 	"github.com/kalda/kalda/internal/query/kafkaquery"
 	"github.com/kalda/kalda/internal/tool/java"
 	"github.com/kalda/kalda/internal/tool/opt"
@@ -119,6 +121,9 @@ func (c *command) delete(ctx context.Context) error {
 	if c.isCaller() {
 		return fmt.Errorf("%s is your own login; delete it as another user", c.name)
 	}
+	isDenial := func(a rights.ACL) bool { return a.Permission == acl.Deny }
+	grants := slices.DeleteFunc(ACLsOf(user), isDenial)
+	last, isLast := c.findSoleACL(ctx, grants, grants)
 	for _, mechanism := range user.Mechanisms {
 		deletion := kadm.DeleteSCRAM{User: c.name, Mechanism: mechanisms[mechanism]}
 		if err := c.alterLogin(ctx, []kadm.DeleteSCRAM{deletion}, nil); err != nil {
@@ -139,6 +144,10 @@ func (c *command) delete(ctx context.Context) error {
 		return len(u.Mechanisms) == 0 && !slices.ContainsFunc(u.ACLs, isGrant)
 	})
 	fmt.Fprintf(c.Out, "Deleted the user %s.\n", c.name)
+	if isLast {
+		c.Warnf("%s had the last ACL for %s %s, which %s now opens to everybody. Grant another user a right to it.",
+			c.name, rights.Word(last.Resource.String()), rights.PatternText(last.Pattern), openWithoutACLs)
+	}
 	if denials := slices.DeleteFunc(user.ACLs, isGrant); len(denials) > 0 {
 		fmt.Fprintf(c.Err, "Its denials stay until `kalda acls --remove`: %s.\n", describeACLs(denials))
 	}
