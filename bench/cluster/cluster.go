@@ -41,6 +41,7 @@ type cluster struct {
 	java            *javaClients
 	flushEveryWrite bool // new topics get flush.messages=1, which needs no restart of warm nodes
 	pendingWarmUp   *warmUp
+	lastTimes       steadyTimes // of the latest measurement, if its load was a fixedRate
 
 	warmedBy map[string]string // row and outcome of each load's warm-up, since a node last started
 }

@@ -89,3 +89,43 @@ func (c *cluster) javaThroughput(l *load, d time.Duration, command string) ([]fi
 	_, errStop := c.java.ask("stop")
 	return figures, errors.Join(err, errStop)
 }
+
+// javaSteadyClients are the clients of a fixedRate in the JVM.
+type javaSteadyClients struct {
+	*javaClients
+	load *load
+}
+
+func (f fixedRate) startJavaClients(c *cluster, l *load) (steadyClients, error) {
+	_, err := c.java.ask("steady", c.nodes[0].addr, l.name, f.producers, steadyConsumers, f.rate)
+	return javaSteadyClients{c.java, l}, err
+}
+
+func (j javaSteadyClients) received() int64 {
+	records, err := j.ask("count")
+	if err != nil {
+		j.load.cancel(err)
+	}
+	return records
+}
+
+func (j javaSteadyClients) openWindow(d time.Duration) error {
+	_, err := j.ask("open", d.Nanoseconds())
+	return err
+}
+
+func (j javaSteadyClients) closeWindow() (times steadyTimes, err error) {
+	records, err := j.ask("close", deliveryLimit.Nanoseconds())
+	for i := int64(0); i < records && err == nil; i++ {
+		var offered, consumed int64
+		_, err = fmt.Fscanln(j.replies, &offered, &consumed)
+		times.offered = append(times.offered, time.Duration(offered))
+		times.consumed = append(times.consumed, time.Duration(consumed))
+	}
+	return times, err
+}
+
+func (j javaSteadyClients) stop() error {
+	_, err := j.ask("stop")
+	return err
+}

@@ -49,6 +49,14 @@ func (c *cluster) cpu() (sum time.Duration, err error) {
 	return sum, nil
 }
 
+// idleTime is how long the machine's cores have had nothing to run, in all.
+func idleTime() (time.Duration, error) {
+	const idleField, ioWaitField, tick = 3, 4, 10 * time.Millisecond
+	idle, errIdle := launch.ProcNumber("/proc/stat", "cpu ", idleField)
+	waiting, errWaiting := launch.ProcNumber("/proc/stat", "cpu ", ioWaitField)
+	return time.Duration(idle+waiting) * tick, errors.Join(errIdle, errWaiting)
+}
+
 // residentMiB is the resident memory of all nodes.
 func (c *cluster) residentMiB() (float64, error) {
 	kB, err := c.sumProc("status", "VmRSS:", 0)

@@ -147,16 +147,26 @@ func (b *benchmark) runRow(ctx context.Context, r row) (err error) {
 			return err
 		}
 	}
+	pooled := map[string]*steadyTimes{kalda: {}, apache: {}}
 	for _, side := range compare.Turns(sides, cmp.Or(b.rounds, r.rounds)) {
 		figures, err := b.measure(ctx, r, side, cmp.Or(b.duration, r.duration))
 		if err != nil {
 			return fmt.Errorf("%s: %w", side, err)
 		}
-		for _, f := range figures {
-			b.results.Add(r.name, f.name, side, f.value)
+		b.record(r, side, figures)
+		if c := b.clusters[side]; c != nil && pooled[side] != nil {
+			pooled[side].add(c.lastTimes)
 		}
 	}
+	b.record(r, kalda, pooled[kalda].pooledFigures())
+	b.record(r, apache, pooled[apache].pooledFigures())
 	return nil
+}
+
+func (b *benchmark) record(r row, side string, figures []figure) {
+	for _, f := range figures {
+		b.results.Add(r.name, f.name, side, f.value)
+	}
 }
 
 func (b *benchmark) sides(r row) []string {
@@ -206,7 +216,7 @@ func (b *benchmark) measure(ctx context.Context, r row, side string, d time.Dura
 	}
 	isWarmUp, start := c.pendingWarmUp != nil, time.Now()
 	idleBefore, errBefore := b.cpuOfOthers(c)
-	c.conditions = r.conditions
+	c.conditions, c.lastTimes = r.conditions, steadyTimes{}
 	restore := b.machine.Apply(r.conditions)
 	figures, err := r.measure(ctx, c, d)
 	restore()

@@ -55,6 +55,7 @@ const rowsHelp = `other rows: consume slow-consumers moves moves-10mb produce-on
   zk-produce-64k zk-produce-sync zk-consume zk-latency
   small-writes transactions saturated silent-broker silent-controller kraft-snapshot
   bulk-N refill-N produce-64k-N produce-sync-N; partitions-N and zk-takeover-N for a multiple of 100
+  steady-keyed-N steady-bulk-N steady-java-N for N records a second; retention- or backlog- may precede N
   fleet-apps fleet-wide fleet-fanout fleet-connect fleet-commit fleet-by-time fleet-metadata fleet-ends
   fleet for those eight; the last three also with -N partitions, a multiple of 12 from 720
 prefixes, in this order: rttMS-, fsyncMS-, synced- or both-synced-, tls- or acls- or init-, single-`
@@ -80,9 +81,9 @@ func selectRows(names []string) ([]row, error) {
 		if isFleet && (!threeNear || r.security == withACLs || r.durability == bothSynced) {
 			return nil, fmt.Errorf("row %q: the fleet takes only the prefixes synced-, tls- and init-", name)
 		}
-		canLogIn := isFleet || strings.HasPrefix(r.load, "produce-")
-		if r.security == withInit && (!threeNear || !canLogIn) {
-			return nil, fmt.Errorf("row %q: init- is for the fleet and produce rows on three near nodes", name)
+		canLogIn := isFleet || strings.HasPrefix(r.load, "produce-") || strings.HasPrefix(r.load, steadyPrefix)
+		if r.security == withInit && (!threeNear || !canLogIn || r.javaClients) {
+			return nil, fmt.Errorf("row %q: init- is for Go's fleet, produce and steady rows on three near nodes", name)
 		}
 		rows[i] = r
 	}
@@ -118,6 +119,7 @@ func rowNamed(name string) row {
 	}
 	r.chooseSteadyLoad()
 	r.chooseFleetCase()
+	r.chooseFixedRate()
 	r.steadyLoad = r.measure != nil
 	if !r.steadyLoad {
 		r.chooseEvent()

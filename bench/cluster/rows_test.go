@@ -3,8 +3,10 @@
 package main
 
 import (
+	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestRowNames(t *testing.T) {
@@ -24,6 +26,38 @@ func TestRowNames(t *testing.T) {
 	r := rowNamed("both-synced-tls-single-produce-sync-300")
 	if r.durability != bothSynced || r.security != withTLS || r.nodes != 1 || r.load != "produce-sync-300" {
 		t.Errorf("got %+v", r)
+	}
+}
+
+func TestSteadyRows(t *testing.T) {
+	rows, err := selectRows(strings.Fields("steady-keyed-1500 init-steady-bulk-backlog-5000 steady-java-500"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, want := range []string{"steady-keyed", "steady-bulk-backlog", "steady-java"} {
+		if r := rows[i]; r.load != want || !r.steadyLoad || r.javaClients != (want == "steady-java") {
+			t.Errorf("row %s = %+v; want the warm-up of %s, with Java's clients only by name", r.name, r, want)
+		}
+	}
+	for name := range strings.FieldsSeq("steady-keyed steady-bulk-0 steady-bulk-retention init-steady-java-500") {
+		if _, err := selectRows([]string{name}); err == nil {
+			t.Errorf("%s was accepted; want an error", name)
+		}
+	}
+}
+
+func TestPooledFiguresWeighEveryRecordAlike(t *testing.T) {
+	var pooled steadyTimes
+	for _, round := range [][]time.Duration{
+		slices.Repeat([]time.Duration{time.Second}, 20), slices.Repeat([]time.Duration{time.Millisecond}, 9980),
+	} {
+		pooled.add(steadyTimes{consumed: round, offered: round})
+	}
+	got := pooled.pooledFigures()
+	for _, want := range []figure{{"pooled p99.5 ms", 1}, {"pooled p99.9 ms", 1000}} {
+		if !slices.Contains(got, want) {
+			t.Errorf("pooledFigures() = %v; want %v among them", got, want)
+		}
 	}
 }
 
