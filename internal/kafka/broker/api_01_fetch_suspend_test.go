@@ -152,8 +152,12 @@ func allowEverything(c *Config) {
 }
 
 func TestAFetchReadsOnlyThePartitionsThatChanged(t *testing.T) {
-	const partitions, writes = 100, 20
-	for name, replicaID := range map[string]int32{"consumer": -1, "follower": 2} {
+	const writes = 20
+	for name, client := range map[string]struct {
+		replicaID  int32
+		partitions int
+	}{"consumer": {-1, 100}, "consumer of few partitions": {-1, 8}, "follower": {2, 100}} {
+		replicaID, partitions := client.replicaID, client.partitions
 		t.Run(name, func(t *testing.T) {
 			f := start(t, allowEverything)
 			if replicaID < 0 {
@@ -165,7 +169,7 @@ func TestAFetchReadsOnlyThePartitionsThatChanged(t *testing.T) {
 			c.fetchUntilIdle()
 			before := f.metrics.FetchPartitions.Load()
 			for n := range int32(writes) {
-				f.appendTo(n, records(1))
+				f.appendTo(n%int32(partitions), records(1))
 				if got := c.fetch(); !slices.ContainsFunc(got, hasRecords) {
 					t.Fatalf("no records after the write to partition %d: %+v", n, got)
 				}

@@ -17,14 +17,23 @@ import (
 // (Suspensions.SetReader), and the partition's state (waiting.Watch).
 
 const (
-	// SmallSession is the largest number of partitions that are cheaper to read than to suspend and resume. A
-	// larger session suspends a partition as soon as the client is up to date on it.
+	// SmallSession is the largest number of partitions that are cheaper to read for a follower than to suspend
+	// and resume. A larger session suspends a partition as soon as the client is up to date on it.
 	SmallSession = 16
+	// smallConsumerSession is the same for a consumer, whose suspensions take no partition's mutex.
+	smallConsumerSession = 4
 	// SuspendAfterResponses is the number of responses without a change after which a follower's small session
 	// suspends a partition. It does so at once if a fetch times out. A consumer's small session suspends
 	// nothing.
 	SuspendAfterResponses = 16
 )
+
+func (q *fetch) hasLargeSession() bool {
+	if q.replicaID >= 0 {
+		return q.session.Len() > SmallSession
+	}
+	return q.session.Len() > smallConsumerSession
+}
 
 // loadSession resumes the partitions that this request must not skip, and replaces the request's partitions
 // with the session's partitions that are not suspended, in the session's order.
@@ -32,7 +41,7 @@ func (q *fetch) loadSession(r *wire.Request) {
 	if q.session == nil {
 		return
 	}
-	if q.replicaID >= 0 || q.session.Len() > SmallSession || q.session.Attachment != nil {
+	if q.replicaID >= 0 || q.hasLargeSession() || q.session.Attachment != nil {
 		s := fetchsession.SuspensionsOf(q.session)
 		s.SetReader(fetchsession.Reader{
 			ReplicaID: q.replicaID, Version: q.version, ReadCommitted: q.readCommitted, Rack: q.rack,
@@ -66,7 +75,7 @@ func (q *fetch) suspendIdlePartitions() {
 	if q.suspensions == nil || q.replicaID < -1 {
 		return
 	}
-	isLarge := q.session.Len() > SmallSession
+	isLarge := q.hasLargeSession()
 	leaderMayRedirect := q.readsByRack() && !q.isInConsumersRack()
 	for i := range q.partitions {
 		f := &q.partitions[i]
