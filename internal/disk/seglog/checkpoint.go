@@ -5,29 +5,35 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/disk/vfs"
 )
 
 // Checkpoint does the directory's periodic work. The owner calls it every few seconds. It visits only the
-// logs in the checkpointQueue, and first lets their owners write producer snapshots. The steps are:
+// logs in the checkpointQueue. The steps are:
 //
-//  1. Flush the logs, except those that logsToPostpone leaves for a later call. A
-//     failed flush of one log does not keep the others from being flushed.
+//  1. Let each log's owner write a producer snapshot, and flush the log unless logsToPostpone leaves that for
+//     a later call. A failed flush of one log does not keep the others from being flushed.
 //  2. Close the files that were not used since the previous call, and update the files that list each log's
 //     holes (see damage_hints.go).
 //  3. Write the checkpoint files that have changed. Recovery points only name batches that are already
 //     synced.
 //  4. Record the boot id.
-func (d *Dir) Checkpoint(now int64) error {
+func (d *Dir) Checkpoint(now int64) error { return d.PacedCheckpoint(now, clock.Unpaced) }
+
+// PacedCheckpoint is Checkpoint with a pause before each flush of new batches.
+func (d *Dir) PacedCheckpoint(now int64, pacing clock.Pacing) error {
 	d.commits.checkpoints.Add(1)
 	logs := d.queue.take()
-	for _, l := range logs {
+	postponed := logsToPostpone(logs, now)
+	pacer := pacing(len(logs) - len(postponed))
+	err := vfs.InParallel(vfs.ParallelSyncs, logs, func(l *Log) error {
+		if !postponed[l] && l.RecoveryPoint() < l.EndOffset() {
+			pacer.Wait()
+		}
 		if l.spec.OnCheckpoint != nil {
 			l.spec.OnCheckpoint(l, len(logs) > flushesPerCheckpoint)
 		}
-	}
-	postponed := logsToPostpone(logs, now)
-	err := vfs.InParallel(vfs.ParallelSyncs, logs, func(l *Log) error {
 		if postponed[l] {
 			l.queueForCheckpoint()
 			return nil

@@ -33,6 +33,9 @@ func (s *Set) Start() {
 		s.wg.Go(d.maintainRetention)
 		s.wg.Go(func() { s.runTasks(&task{interval: s.checkpointInterval(), run: d.removeDeletedFiles}) })
 		s.wg.Go(d.maintainHighWatermarks)
+		if interval := s.cfg.FlushCheckInterval; interval > 0 { // flush.ms must not wait for a checkpoint.
+			s.wg.Go(func() { s.runTasks(&task{interval: interval, run: d.flushLogsWithFlushMs}) })
+		}
 	}
 	s.wg.Go(func() { s.runTasks(&task{interval: healthInterval, run: s.forgetSettledDoubts}) })
 	if s.cfg.Reviewer != nil {
@@ -52,6 +55,13 @@ func (s *Set) checkpointInterval() time.Duration {
 	return min(s.cfg.RecoveryCheckpointInterval, maxCheckpointInterval)
 }
 
+// newPacer spreads a periodic task on that many logs. If they all began at once, their syncs would occupy the
+// cores, and requests would wait. A slow disk falls behind the pacer, and then loses no time to it.
+func (s *Set) newPacer(logs int) *clock.Pacer {
+	const gap, partOfInterval = 5 * time.Millisecond, 5
+	return clock.NewPacer(s.stop, logs, gap, s.checkpointInterval()/partOfInterval)
+}
+
 func (d *Dir) maintainRetention() {
 	cfg := &d.set.cfg
 	due := time.NewTimer(cfg.InitialTaskDelay)
@@ -62,12 +72,12 @@ func (d *Dir) maintainRetention() {
 			return
 		case <-due.C:
 			if d.awaitCurrentSettings() {
-				d.applyRetention(anyTopic)
+				d.applyRetention(anyTopic, d.set.newPacer)
 			}
 			due.Reset(cfg.RetentionCheckInterval)
 		case <-d.retentionDue:
 			if d.awaitCurrentSettings() {
-				d.applyRetention((*partition.Config).IsTieredCopy)
+				d.applyRetention((*partition.Config).IsTieredCopy, clock.Unpaced)
 				d.removeDeletedFiles()
 			}
 		}
@@ -130,17 +140,13 @@ func (d *Dir) isShortOfSpace() bool {
 	return d.checksUntilNotFull.Load() > 0 || usable >= 0 && usable < total/10
 }
 
-// maintainLogs runs a directory's checkpoints, the expiry of producers and flush.ms.
+// maintainLogs runs a directory's checkpoints and the expiry of producers.
 func (d *Dir) maintainLogs() {
-	cfg := &d.set.cfg
-	tasks := []*task{
-		{interval: d.set.checkpointInterval(), run: d.checkpoint},
-		{interval: cfg.ProducerExpiryCheckInterval, run: d.expireProducers},
-	}
-	if cfg.FlushCheckInterval > 0 {
-		tasks = append(tasks, &task{interval: cfg.FlushCheckInterval, run: d.flushLogsWithFlushMs})
-	}
-	d.set.runTasks(tasks...)
+	s := d.set
+	s.runTasks(
+		&task{interval: s.checkpointInterval(), run: func() { d.checkpoint(s.newPacer) }},
+		&task{interval: s.cfg.ProducerExpiryCheckInterval, run: d.expireProducers},
+	)
 }
 
 // maintainHighWatermarks is separate from maintainLogs because it may wait for the placement lock.
@@ -183,15 +189,15 @@ func (d *Dir) forEachPartition(fn func(p *partition.Partition)) {
 func (s *Set) Checkpoint() {
 	for _, d := range s.onlineDirs() {
 		d.removeDeletedFiles()
-		d.checkpoint()
+		d.checkpoint(clock.Unpaced)
 	}
 }
 
-func (d *Dir) checkpoint() {
+func (d *Dir) checkpoint(pacing clock.Pacing) {
 	if d.Failed() {
 		return
 	}
-	if err := d.disk.Checkpoint(d.set.cfg.Now().UnixMilli()); err != nil {
+	if err := d.disk.PacedCheckpoint(d.set.cfg.Now().UnixMilli(), pacing); err != nil {
 		d.onCheckpointError(err)
 	}
 }
@@ -250,12 +256,12 @@ func (s *Set) saveHighWatermarksOf(d *Dir) {
 // ApplyRetention deletes the segments that are past retention.
 func (s *Set) ApplyRetention() {
 	for _, d := range s.onlineDirs() {
-		d.applyRetention(anyTopic)
+		d.applyRetention(anyTopic, clock.Unpaced)
 	}
 }
 
 // applyRetention works on several partitions at once, because each waits for a series of syncs.
-func (d *Dir) applyRetention(selects func(*partition.Config) bool) {
+func (d *Dir) applyRetention(selects func(*partition.Config) bool, pacing clock.Pacing) {
 	s, now := d.set, d.set.cfg.Now().UnixMilli()
 	var due []*partition.Partition
 	d.forEachPartition(func(p *partition.Partition) {
@@ -263,7 +269,9 @@ func (d *Dir) applyRetention(selects func(*partition.Config) bool) {
 			due = append(due, p)
 		}
 	})
+	pacer := pacing(len(due))
 	_ = vfs.InParallel(vfs.ParallelSyncs, due, func(p *partition.Partition) error {
+		pacer.Wait()
 		stillHere := !s.stopped() && !p.Offline() && DirOf(p) == d
 		if stillHere && !s.cleaner.deferRetention(p) {
 			s.applyRetentionTo(p, now)
