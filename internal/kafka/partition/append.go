@@ -20,6 +20,7 @@ type AppendResult struct {
 	Epoch         int32
 	LogAppendTime int64 // the batch's timestamp on a LogAppendTime topic, else -1
 	LogStart      batch.Offset
+	Stored        batch.View // the batch as it is in the log, while the caller's bytes are valid; or nil
 	Message       string
 	RecordErrors  []batch.RecordError
 }
@@ -193,7 +194,9 @@ func (p *Partition) write(v batch.View, o AppendOptions, n *Notifications) Appen
 	}
 	p.announceAppend(len(v), o.AcksAll, n)
 	n.Offer(waiting.FreshBatch{Partition: p, Batch: v})
-	return p.resultOfAppend(base, v)
+	a := p.resultOfAppend(base, v)
+	a.Stored = v
+	return a
 }
 
 // announceAppend starts to replicate, sync and commit the bytes just appended. The caller holds mu and leads.

@@ -21,6 +21,7 @@ const maxCommitWaiters = 1 << 15
 type offsetWaiter struct {
 	offset batch.Offset
 	fn     func(kerr.Code)
+	batch  batch.View // if set, a copy of the batch that ends at offset; see NotifyOnBatchCommit
 }
 
 func (w offsetWaiter) compare(o batch.Offset) int { return cmp.Compare(w.offset, o) }
@@ -49,7 +50,11 @@ func (p *Partition) advanceHighWatermark(hw batch.Offset, n *Notifications) {
 	}
 	p.hw.Store(int64(hw))
 	p.updateLastStable()
+	committed := p.batchEndingAt(hw)
 	p.commitWaiters = completeWaiters(p.commitWaiters, hw, n)
+	if committed != nil {
+		n.Offer(waiting.FreshBatch{Partition: p, Batch: committed})
+	}
 	readable := p.uncommittedBytes
 	if p.leader == nil || oldLSO < oldHW && p.LSO() > oldLSO { // A marker releases its whole transaction.
 		readable = enoughForAnyFetch
@@ -63,6 +68,15 @@ func (p *Partition) advanceHighWatermark(hw batch.Offset, n *Notifications) {
 	}
 }
 
+// batchEndingAt returns the oldest commit waiter's copy of its batch, if that ends at offset. The caller holds
+// mu.
+func (p *Partition) batchEndingAt(offset batch.Offset) batch.View {
+	if len(p.commitWaiters) == 0 || p.commitWaiters[0].offset != offset {
+		return nil
+	}
+	return p.commitWaiters[0].batch
+}
+
 // Committed reports whether what this broker appended below offset in a leader epoch is committed. The high
 // watermark alone does not show that, because after a change of leader, other records may have these offsets.
 func (p *Partition) Committed(epoch int32, offset batch.Offset) bool {
@@ -73,6 +87,17 @@ func (p *Partition) Committed(epoch int32, offset batch.Offset) bool {
 // may run before NotifyOnCommit returns or on any goroutine, without the partition's mutex. It must not
 // block. Calls for different offsets may overtake each other.
 func (p *Partition) NotifyOnCommit(epoch int32, offset batch.Offset, fn func(kerr.Code)) {
+	p.NotifyOnBatchCommit(epoch, offset, nil, fn)
+}
+
+// ConsumersWaitAt reports whether a consumer waits for the batch at that offset, and for no earlier one.
+func (p *Partition) ConsumersWaitAt(base batch.Offset) bool {
+	return p.HW() == base && p.consumers.Len()+p.consumers.Watches() > 0
+}
+
+// NotifyOnBatchCommit is NotifyOnCommit with a copy of the batch that ends at offset. The consumers that its
+// commit wakes are answered from v instead of the file. The caller leaves v unchanged until fn is called.
+func (p *Partition) NotifyOnBatchCommit(epoch int32, offset batch.Offset, v batch.View, fn func(kerr.Code)) {
 	if p.Committed(epoch, offset) {
 		fn(kerr.None)
 		return
@@ -89,7 +114,7 @@ func (p *Partition) NotifyOnCommit(epoch int32, offset batch.Offset, fn func(ker
 	case p.Offline():
 		n.AddCompletion(fn, kerr.KafkaStorageError)
 	default:
-		p.commitWaiters = insertWaiter(p.commitWaiters, offsetWaiter{offset, fn})
+		p.commitWaiters = insertWaiter(p.commitWaiters, offsetWaiter{offset, fn, v})
 	}
 }
 

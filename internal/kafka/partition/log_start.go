@@ -342,7 +342,7 @@ func (p *Partition) AwaitLowWatermark(offset batch.Offset, fn func(kerr.Code)) (
 		n.AddCompletion(fn, kerr.NotLeaderOrFollower)
 		return func() {}
 	}
-	w := &offsetWaiter{offset, fn}
+	w := &offsetWaiter{offset: offset, fn: fn}
 	p.lowWatermarkWaiters = append(p.lowWatermarkWaiters, w)
 	p.completeLowWatermarkWaiters(&n)
 	return func() {

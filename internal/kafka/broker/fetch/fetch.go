@@ -396,7 +396,7 @@ func (q *fetch) justAppendedBatch(f *fetchPartition, from batch.Offset, limit in
 		return nil
 	}
 	v := q.justAppended.Batch
-	if len(v) > min(limit, serving.MaxCopiedRange) || v.BaseOffset() != from || v.LastOffset() >= f.bound {
+	if len(v) > min(limit, serving.MaxCopiedRange) || v.BaseOffset() != from || v.LastOffset()+1 != f.bound {
 		return nil
 	}
 	return v

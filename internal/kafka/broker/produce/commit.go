@@ -3,14 +3,17 @@ package produce
 import (
 	"time"
 
+	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/broker/serving"
-	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
 // retainedBytesPerEntry estimates the memory that each topic or partition of a deferred request occupies.
 const retainedBytesPerEntry = 256
+
+// maxBatchCopyBytes bounds produce.batchCopy. It is the default batch.size of Java's producer.
+const maxBatchCopyBytes = 16 << 10
 
 // minSyncTimeout is the lower bound for the timeout of a request with acks=1 that waits for a sync. Apache
 // Kafka ignores the timeout of such a request, so a client may have sent 0.
@@ -25,23 +28,42 @@ func (q *produce) deferReply(r *wire.Request) {
 	q.transactionalID = nil
 	// The callbacks must not read q.conn: once uncommittedCount is zero, q may be in use for another request.
 	conn := q.conn
-	notify, timeout := (*partition.Partition).NotifyOnCommit, time.Duration(q.timeoutMs)*time.Millisecond
+	timeout := time.Duration(q.timeoutMs) * time.Millisecond
 	if q.acks == 1 {
-		notify, timeout = (*partition.Partition).NotifyOnSync, max(timeout, minSyncTimeout)
+		timeout = max(timeout, minSyncTimeout)
 	}
 	for i := range q.partitions {
-		if p := &q.partitions[i]; p.awaitsCommit {
-			p.commitCode.Store(serving.StillWaiting)
-			notify(p.hosted, p.Epoch, p.End, func(code kerr.Code) {
-				p.commitCode.Store(int32(code))
-				if q.uncommittedCount.Add(-1) == 0 {
-					conn.SendReady()
-				}
-			})
+		p := &q.partitions[i]
+		if !p.awaitsCommit {
+			continue
+		}
+		p.commitCode.Store(serving.StillWaiting)
+		onEnd := func(code kerr.Code) {
+			p.commitCode.Store(int32(code))
+			if q.uncommittedCount.Add(-1) == 0 {
+				conn.SendReady()
+			}
+		}
+		if q.acks == 1 {
+			p.hosted.NotifyOnSync(p.Epoch, p.End, onEnd)
+		} else {
+			p.hosted.NotifyOnBatchCommit(p.Epoch, p.End, p.Stored, onEnd)
 		}
 	}
-	deadline := time.Now().Add(timeout)
-	r.Defer(q, deadline, len(q.names)+retainedBytesPerEntry*(len(q.topics)+len(q.partitions)))
+	entries := len(q.topics) + len(q.partitions)
+	r.Defer(q, time.Now().Add(timeout), len(q.names)+cap(q.batchCopy)+retainedBytesPerEntry*entries)
+}
+
+// copyForConsumers copies the batch that was just appended, if consumers wait for its commit. That saves each
+// of them a read from the file. It returns nil for a large batch, and for all but one of a request. Only the
+// oldest uncommitted batch is copied, so a partition has at most one copy at a time.
+func (q *produce) copyForConsumers(p *producePartition) batch.View {
+	fits := len(q.batchCopy) == 0 && len(p.Stored) > 0 && len(p.Stored) <= maxBatchCopyBytes
+	if !fits || q.acks != -1 || !p.hosted.ConsumersWaitAt(p.Base) {
+		return nil
+	}
+	q.batchCopy = append(q.batchCopy, p.Stored...)
+	return q.batchCopy
 }
 
 // copyNames moves the topic names out of the connection's buffer, which the next request overwrites.

@@ -34,7 +34,8 @@ type produce struct {
 	partitions      []producePartition // of all topics, in the request's order
 	sortKeys        []uint64           // scratch space for mayHaveDuplicates
 
-	names []byte // holds the topics' names once copyNames has run
+	names     []byte // holds the topics' names once copyNames has run
+	batchCopy []byte // holds one of the batches until it is committed, once copyForConsumers has chosen one
 
 	conn             *wire.Conn
 	trace            wire.Trace
@@ -113,7 +114,10 @@ func (q *produce) free() {
 	width := &q.conn.ProduceWidth
 	clear(q.topics)
 	clear(q.partitions)
-	*q = produce{topics: q.topics[:0], partitions: q.partitions[:0], sortKeys: q.sortKeys, names: q.names[:0]}
+	*q = produce{
+		topics: q.topics[:0], partitions: q.partitions[:0], sortKeys: q.sortKeys,
+		names: q.names[:0], batchCopy: q.batchCopy[:0],
+	}
 	producePool.Put(width, q, max(cap(q.partitions), cap(q.topics)))
 }
 
@@ -286,7 +290,7 @@ func (q *produce) appendBatch(p *producePartition, v batch.View, now int64) {
 		AfterRefusal: p.afterRefusal,
 	}
 	p.AppendResult = p.hosted.AppendClient(v, options, &q.wakeups)
-	p.records = nil
+	p.records, p.Stored = nil, q.copyForConsumers(p) // The connection reuses its buffer while the reply waits.
 	if p.Code != kerr.None {
 		p.appendFailed = true
 		q.b.Metrics.BytesRejected.Add(int64(len(v)))
