@@ -32,7 +32,7 @@ func (d *Dir) PacedCheckpoint(now int64, pacing clock.Pacing) error {
 			pacer.Wait()
 		}
 		if l.spec.OnCheckpoint != nil {
-			l.spec.OnCheckpoint(l, len(logs) > flushesPerCheckpoint)
+			l.spec.OnCheckpoint(l, len(logs) > crowdedCheckpointLogs)
 		}
 		if postponed[l] {
 			l.queueForCheckpoint()
@@ -51,6 +51,10 @@ func (d *Dir) PacedCheckpoint(now int64, pacing clock.Pacing) error {
 	}
 	return errors.Join(err, d.saveBootID())
 }
+
+// crowdedCheckpointLogs is the most logs for which a checkpoint can afford a producer snapshot each. A snapshot
+// creates a file, removes another and syncs the folder, which costs more than the flush beside it.
+const crowdedCheckpointLogs = 32
 
 // closeIdleFiles closes the files that were not used since the previous call. Those of a segment with
 // unsynced batches stay open, because the kernel may forget a failed write to a file that is closed.

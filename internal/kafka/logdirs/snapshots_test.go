@@ -15,7 +15,7 @@ import (
 func hasCurrentSnapshot(p *partition.Partition) bool { return p.Log().HasProducerSnapshot(p.LEO()) }
 
 func TestACrowdedCheckpointWritesSnapshotsOnlyToSaveLongReplays(t *testing.T) {
-	const count = 550
+	const count = 33
 	f := newFixture(t, inMemory)
 	for i := range count {
 		f.createTopic(fmt.Sprint(i), 1<<20)
