@@ -43,7 +43,13 @@ var kaldaKeys = []Key{
 	{
 		Name: "kalda.console.actions", Type: Str, Default: "none", Valid: "one:none,loopback,all",
 		Doc: "Which clients of the web console may produce records, reset offsets, create topics and change their settings, subject to their ACLs. " +
+			"Those who have logged in may also add partitions, delete topics and change users' rights. " +
 			"With loopback, only clients on this machine that address the console as localhost may.",
+	},
+	{
+		Name: "kalda.console.anonymous.admin.enable", Type: Boolean, Default: "false",
+		Doc: "Whether the clients that kalda.console.actions admits may add partitions, delete topics and change users' rights without a login. " +
+			"The ACLs of User:ANONYMOUS apply to them.",
 	},
 	{
 		Name: "kalda.console.contents", Type: Str, Default: "none", Valid: "one:none,loopback,all",
@@ -58,7 +64,7 @@ var kaldaKeys = []Key{
 	},
 	{
 		Name: "kalda.console.origins", Type: List, Default: "",
-		Doc: "Further addresses of the web console from which actions are accepted, such as http://kafka1:9404. " +
+		Doc: "Further addresses of the web console from which actions and logins are accepted, such as http://kafka1:9404. " +
 			"Those with HTTPS, an IP address or localhost usually need no entry. " +
 			"A proxy that changes the Host header and serves plain HTTP needs one.",
 	},
@@ -89,6 +95,15 @@ var kaldaKeys = []Key{
 	{
 		Name: "kalda.console.schema.registry.username", Type: Str, Default: Null,
 		Doc: "User name with which the web console logs in to kalda.console.schema.registry.url, by HTTP Basic authentication.",
+	},
+	{
+		Name: "kalda.console.sessions.enable", Type: Boolean, Default: "false",
+		Doc: "Whether the web console shows browsers a login page and a logout, instead of their own password dialog. " +
+			"A session is valid only on its node. Other clients, and requests with an Authorization header, are not affected.",
+	},
+	{
+		Name: "kalda.console.sessions.lifetime.ms", Type: Long, Default: "43200000", Valid: "1000..",
+		Doc: "How long a session of the web console lasts at most. It also ends after an hour without a request.",
 	},
 	{
 		Name: "kalda.durability", Type: Str, Default: "default", Valid: "one:default,sync",
@@ -251,24 +266,24 @@ var kaldaKeys = []Key{
 			"It has the TLS settings and logins of kalda.http.listener.",
 	},
 	{
-		Name: "kalda.topic.rules.max.partitions", Type: Int, Default: "0", Valid: "0..",
+		Name: "kalda.topic.rules.max.partitions", Type: Int, Default: "0", Valid: "0..", Mode: Additive,
 		Doc: "Most partitions that a topic may get, or 0 for no limit. " +
-			"Give the kalda.topic.rules keys to every controller, and in ZooKeeper mode to every broker; see docs/how-to/govern.md.",
+			"Set the kalda.topic.rules keys with kafka-configs --broker-defaults, or in the file of every controller; see docs/how-to/govern.md.",
 	},
 	{
-		Name: "kalda.topic.rules.min.insync.replicas", Type: Int, Default: "1", Valid: "1..",
+		Name: "kalda.topic.rules.min.insync.replicas", Type: Int, Default: "1", Valid: "1..", Mode: Additive,
 		Doc: "Least min.insync.replicas of a new topic. The value of a topic, a broker or the cluster cannot be lowered below it.",
 	},
 	{
-		Name: "kalda.topic.rules.min.replication.factor", Type: Int, Default: "1", Valid: "1..",
+		Name: "kalda.topic.rules.min.replication.factor", Type: Int, Default: "1", Valid: "1..", Mode: Additive,
 		Doc: "Least replication factor of a new topic. A reassignment cannot reduce the replicas of a partition below it.",
 	},
 	{
-		Name: "kalda.topic.rules.name.pattern", Type: Str, Default: "",
+		Name: "kalda.topic.rules.name.pattern", Type: Str, Default: "", Mode: Additive,
 		Doc: "Regular expression (RE2) that the whole name of a new topic must match. If empty, any name is allowed.",
 	},
 	{
-		Name: "kalda.topic.rules.protected.pattern", Type: Str, Default: "",
+		Name: "kalda.topic.rules.protected.pattern", Type: Str, Default: "", Mode: Additive,
 		Doc: "Regular expression (RE2) for the whole names of the topics that nobody can delete. If empty, none is protected.",
 	},
 }

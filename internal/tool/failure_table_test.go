@@ -133,6 +133,13 @@ func recordFailures() []failureRow {
 				"You need Write on the topic orders"),
 			fails("{cluster}", "a topic is required")),
 		client("consume", "orders --to-end {cluster}", fails("ordres --to-end {cluster}", noTopic)),
+		{
+			tool:       "schemas",
+			noServer:   fails("list --schema-registry http://{dead}", noAnswer),
+			unreadable: cannotRead("check s {unreadable} --schema-registry {registry}"),
+			misspelled: fails("lsit --schema-registry {registry}", "lsit"),
+			denied:     fails("list --schema-registry {registry}", refusal),
+		},
 		client("kafka-console-producer", "--topic orders {cluster}", fails("--topic ordres {cluster}"+brief, noTopic)),
 		client("kafka-console-consumer", "--topic orders --from-beginning --timeout-ms {wait} {cluster}",
 			fails("--topic orders --from-the-start {cluster}", "from-the-start"),
@@ -225,6 +232,8 @@ func accessFailures() []failureRow {
 	return []failureRow{
 		client("users", "create shop {cluster}", fails("delete shpo {cluster}", "shpo"),
 			fails("craete shop {cluster}", "craete")),
+		client("apply", "topics.yaml --execute {cluster}", fails("topcis.yaml {cluster}", "topcis")),
+		client("export", "{cluster}", fails("--only topcis {cluster}", "topcis")),
 		client("kafka-acls", "--add --allow-principal User:u --topic orders {cluster}",
 			fails("--add --allow-principal User:u --operation Raed --topic orders {cluster}", "only supports operations")),
 		client("kafka-acls", "--remove --force --topic orders {cluster}",

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalda/kalda/internal/format/apachescript"
 	"github.com/kalda/kalda/internal/tool/admin"
+	"github.com/kalda/kalda/internal/tool/apply"
 	"github.com/kalda/kalda/internal/tool/backup"
 	"github.com/kalda/kalda/internal/tool/balance"
 	"github.com/kalda/kalda/internal/tool/canstop"
@@ -29,6 +30,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/perf"
 	"github.com/kalda/kalda/internal/tool/profile"
 	"github.com/kalda/kalda/internal/tool/replicacheck"
+	"github.com/kalda/kalda/internal/tool/schemas"
 	"github.com/kalda/kalda/internal/tool/storagetool"
 	"github.com/kalda/kalda/internal/tool/users"
 )
@@ -195,6 +197,7 @@ func recordTools() []Tool {
 	return []Tool{
 		{"produce", "write records: kalda produce TOPIC [VALUE...]", console.Produce},
 		{"consume", "print records: kalda consume TOPIC", console.Consume},
+		{"schemas", "list, show, check and register the schemas of a schema registry", schemas.Run},
 		{"kafka-console-producer", "write lines from standard input to a topic", console.Producer},
 		{"kafka-console-consumer", "print the records of topics", console.Consumer},
 		{"kafka-console-share-consumer", "print a topic's records through a share group", console.ShareConsumer},
@@ -206,6 +209,8 @@ func recordTools() []Tool {
 func topicTools() []Tool {
 	return []Tool{
 		{"kafka-topics", "create, list, describe, alter and delete topics", admin.Topics},
+		{"apply", "compare topics and users in files with the cluster, and make the changes", apply.Apply},
+		{"export", "print the cluster's topics and users as a file for apply", apply.Export},
 		{
 			"kafka-configs", "show and change the configuration of topics, brokers, groups, users and clients",
 			admin.Configs,
@@ -228,7 +233,7 @@ func topicTools() []Tool {
 
 func accessTools() []Tool {
 	return []Tool{
-		{"users", "create, list, rotate and delete logins, with their ACLs and client files", users.Run},
+		{"users", "create, list, rotate and delete logins; grant and revoke their rights", users.Run},
 		{"kafka-acls", "list, add and remove ACLs", admin.ACLs},
 		{"kafka-delegation-tokens", "create, renew, expire and list delegation tokens", admin.DelegationTokens},
 		{"zookeeper-security-migration", "secure or unsecure the ACLs of a Kafka cluster's znodes", kafkazk.SecurityMigration},

@@ -68,7 +68,16 @@ func TestUsers_FromCreationToDeletion(t *testing.T) {
 		{"root", "users create shop --mechanism scram-sha-256 -o sha256", 0, "earlier ACLs"},
 		{"root", "configs --alter --user shop --add-config SCRAM-SHA-512=[password=x]", 0, ""},
 		{"root", "users create root", 0, "ssl.truststore.certificates=-----BEGIN"},
-		{"root", "users list", 0, `root +SCRAM-SHA-512 +none\n`}, // ACLs on the cluster would be the proof.
+		{"root", "users list", 0, `root +SCRAM-SHA-512 +none needed: a super user\n`},
+		{"root", "users grant rd --consume orders-* --create a-* --manage a-*", 0, `^Granted to rd: read topic orders-\*, cr`},
+		{"root", "users grant rd --consume orders-*", 0, "already"},
+		{"root", "users revoke rd --manage a-* --consume orders-eu", 0, `may still read topic orders-eu.*orders-\*`},
+		{"root", "users list rd", 0, `create topic a-\*, describe topic a-\*, describe-configs topic a-\*, read topic orders-\*\n`},
+		{"root", "users revoke rd --produce a", 0, "was not granted"},
+		{"root", "users revoke rd --produce a --strict", 1, "was not granted"},
+		{"root", "users revoke typo --produce a", 1, "does not exist"},
+		{"root", "users grant CN=x --group g", 0, "Check the name"},
+		{"root", "users grant rd", 1, "name a right"},
 		{"root", "acls --add --allow-principal User:monitor --operation Describe --cluster", 0, ""},
 		{"root", "users list", 0, `c +SCRAM-SHA-512 +none\n(?s).*root +SCRAM-SHA-512 +none needed: a super user\n`},
 		{"root", "users rotate shop", 0, "sasl.mechanism=SCRAM-SHA-512"},
@@ -86,6 +95,23 @@ func TestUsers_FromCreationToDeletion(t *testing.T) {
 		said := out + errs
 		if code != c.code || !regexp.MustCompile(c.want).MatchString(said) || strings.Contains(said, "rootsecret") {
 			t.Errorf("%s as %s: exit code %d, want %d and %q in:\n%s", c.line, c.as, code, c.code, c.want, said)
+		}
+	}
+}
+
+func TestUsers_RevokeOpensNothingToEverybody(t *testing.T) {
+	addr := porttest.Addr(t)
+	startNode(t, addr, "allow.everyone.if.no.acl.found=true",
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+	for _, c := range [][2]string{
+		{"users grant a --consume pay", "a now has the only ACL for topic pay"},
+		{"users revoke a --consume pay", "nothing was changed: read topic pay is the last ACL"},
+		{"users list a", "read topic pay"},
+		{"users grant b --consume p*", "Granted"},
+		{"users revoke a --consume pay", "Revoked"},
+	} {
+		if got := runWithProfile(t, "bootstrap.servers="+addr, c[0]); !strings.Contains(got, c[1]) {
+			t.Errorf("%s printed %q; want %q", c[0], got, c[1])
 		}
 	}
 }

@@ -21,7 +21,10 @@ import (
 )
 
 // recordViews are all the ways to a topic's records.
-var recordViews = []string{"records", "records?single=1&offset=0", "search", "search?value=a", "tail", "download"}
+var recordViews = []string{
+	"records", "records?value=a", "records?offset=0", "records?single=1&offset=0", "search", "search?value=a", "tail",
+	"download",
+}
 
 var nextLink = regexp.MustCompile(`rel="next" href="[^"?]*(\?[^"]*)"`)
 
@@ -80,7 +83,7 @@ func TestSearch(t *testing.T) {
 	v := visit(t, c.Nodes[0])
 	const search = "/topics/t/search?"
 	for query, pattern := range map[string]string{
-		"":                         `Searching: .* 50 records found.* 2 39 .* k119 .* 1 39 .* k118 .* k070 \S+ h0 trace-070 \d+ B Cluster`,
+		"":                         `Searching: .* 50 records found.* 2 39 .* k119 .* 1 39 .* k118 .* k070 \S+ h0 trace-070 \d+ B Older Cluster`,
 		"key=k007":                 `1 record found.* Read 120 .* no more.* 1 2 .* k007`,
 		"value=[11":                `11 records found.* k119 .* k110 .* k011`,
 		"key=k11&value=5":          `1 record found.* k115`,
@@ -108,6 +111,10 @@ func TestSearch(t *testing.T) {
 		other.header = http.Header{"Sec-Fetch-Site": {"cross-site"}, "Sec-Fetch-Dest": {destination}}
 		other.expect(search, status)
 	}
+	v.expect(search+"from=7d", `0 records found`)
+	if inDays := v.next(search + "to=1d"); !strings.Contains(inDays, "to=20") {
+		t.Errorf("the next page is %s; want an absolute time, so that it covers the same range", inDays)
+	}
 	second := v.next(search)
 	v.expect(second, `50 records found.* k069 .* k020`, "k070", "k019")
 	v.expect(v.next(second), `20 records found.* no more.* k019 .* k000`, "k020")
@@ -124,6 +131,25 @@ func TestSearch(t *testing.T) {
 
 	v.expect("/topics/t/records?single=1&offset=0", `Value { "n": \[ 0 \] } .* indented JSON`)
 	v.expect("/topics/t/records?single=1&offset=0&raw=1", `Value {"n":\[0\]} `)
+}
+
+// One producer's clock runs ahead, so its record ends the range early.
+func TestSearchAdmitsThatItSkipsLateRecords(t *testing.T) {
+	c := startCluster(t, clustertest.Config{Combined: 1})
+	c.CreateTopic("t", 1, 1, "retention.ms=-1")
+	var records []*kgo.Record
+	for i, second := range []int64{0, 3600, 1} {
+		at := time.Unix(1577836800+second, 0)
+		records = append(records, &kgo.Record{Topic: "t", Timestamp: at, Value: fmt.Appendf(nil, "v%d", i)})
+	}
+	check(t, c.Producer().ProduceSync(t.Context(), records...).FirstErr())
+	v := visit(t, c.Nodes[0])
+	const path = "/topics/t/records?to=2020-01-01T00:01:00Z"
+	v.expect(path, `1 record found.* after the first one that is too new were not read`, "no more")
+	_, page := v.fetch(path)
+	withLate := html.UnescapeString(firstMatch(t, `id="late" href="([^"]*)"`, page))
+	v.expect("/"+withLate, `2 records found.* no more.* v2 .* v0 `, "not read")
+	v.expect("/topics/t/records?to=2020-01-02", `3 records found.* no more`, "not read")
 }
 
 func TestLimitOfBytes(t *testing.T) {

@@ -72,7 +72,16 @@ func TestBrowser_Kafka(t *testing.T) {
 	first := fillOrders(t, client)
 	keepBusy(t, nodes[0])
 	b := startBrowser(t)
+	b.open(nodes[0].url + "/group?name=search-indexer")
+	b.expect("#graphs", `^Lag, records \d`)
 	time.Sleep(*warmUp)
+	b.open(nodes[0].url + "/group?name=search-indexer")
+	b.inspectWideAndNarrow("group-graphs")
+	for _, n := range nodes {
+		b.open(n.url + "/topics/page-views")
+		b.expect("#graphs", `^Records in [1-9].* Bytes out [1-9].* broker 1 broker 2 broker 3$`)
+	}
+	b.inspectWideAndNarrow("topic-graphs")
 
 	for _, n := range nodes {
 		b.open(n.url)
@@ -116,8 +125,13 @@ func browseTopics(b *browser, first time.Time) {
 	b.expect("#groups tbody", `^billing Empty classic 0 3 27 2\d min[ \ds]*$`)
 	b.inspect("topic")
 	b.click("Browse records")
-	b.expect("#records tbody", `^70 .* order-210 .* 119 \S+ \S+ order-357 \S+ \d+ B$`)
+	b.expect("#records tbody", `^(\d 119 \S+ \S+ order-35\d \S+ \d+ B ){3}\d 118 `)
 	b.inspect("records")
+	b.click("Browse by offset")
+	b.expect("#records tbody", `^0 \S+ \S+ order-0 `)
+	b.click("Newest")
+	b.expect("#records tbody", `^70 .* order-210 .* 119 \S+ \S+ order-357 \S+ \d+ B$`)
+	b.inspect("records-by-offset")
 	b.click("Older")
 	b.expect("#records tbody", `^20 `)
 	b.submit("offset", "7")

@@ -60,7 +60,28 @@ func (c *Cluster) kafkaSettings(n Node) File {
 		Replication(len(c.Nodes)),
 		Timeouts(),
 		web,
+		c.console(),
 	}
+}
+
+func (c *Cluster) console() Section {
+	s := Section{Comment: "Users log in to the console, and see and do there what their ACLs allow."}
+	if c.OpenConsole {
+		s.add("kalda.console.contents", "all")
+		s.add("kalda.console.actions", "all")
+		s.add("kalda.console.sessions.enable", "true")
+	}
+	return s
+}
+
+// WaivesLogin reports whether overrides, as key=value, may let the console serve clients without a login.
+// Such a cluster must not get OpenConsole unasked.
+func WaivesLogin(overrides []string) bool {
+	return slices.ContainsFunc(overrides, func(override string) bool {
+		key, value, _ := strings.Cut(override, "=")
+		isOff := strings.EqualFold(strings.TrimSpace(value), "false")
+		return strings.TrimSpace(key) == "kalda.http.anonymous.enable" && !isOff
+	})
 }
 
 func (c *Cluster) identity(n Node) Section {
@@ -155,4 +176,24 @@ func (c *Cluster) ClientSettings(trustPEM string) []Setting {
 		{"bootstrap.servers", strings.Join(c.ClientAddresses(), ",")},
 		{"ssl.truststore.certificates", strings.Join(strings.Fields(trustPEM), " ")},
 	}
+}
+
+// RegistrySettings returns the line by which the administrator's client file names the cluster's schema
+// registry, given the file's present settings. It returns none if the operator has removed or edited that
+// line, or if an older release wrote the file.
+func (c *Cluster) RegistrySettings(present map[string]string) []Setting {
+	const key = "schema.registry.url"
+	urlsBeside := func(clientAddresses []string) string {
+		var urls []string
+		for _, address := range clientAddresses {
+			urls = append(urls, "https://"+strings.TrimSuffix(address, c.port(clientPort))+c.port(registryPort))
+		}
+		return strings.Join(urls, ",")
+	}
+	// In a new file, both are empty.
+	isUnedited := present[key] == urlsBeside(textfile.SplitList(present["bootstrap.servers"]))
+	if !c.SchemaRegistry || !isUnedited {
+		return nil
+	}
+	return []Setting{{key, urlsBeside(c.ClientAddresses())}}
 }

@@ -16,37 +16,33 @@ import (
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
-var (
-	// portableName matches the names that all clients encode alike in a SCRAM exchange.
-	portableName = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^[\w.@+-]+$`)
-	})
-	topicName = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^([\w.-]{1,249}\*?|\*)$`)
-	})
-)
+// portableName matches the names that all clients encode alike in a SCRAM exchange.
+var portableName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[\w.@+-]+$`)
+})
 
 func (c *command) create(ctx context.Context) error {
 	if !portableName().MatchString(c.name) || c.name == "ANONYMOUS" {
 		return opt.Errorf("a user's name consists of ASCII letters, digits and . _ - @ +, and is not ANONYMOUS")
 	}
-	grants, err := planGrants(c.options)
+	requested, err := requestedRights(c.options)
 	if err != nil {
 		return err
 	}
-	mechanism := strings.ToUpper(c.options.ValueOr("mechanism", c.defaultMechanism()))
+	grants := toUserACLs(requested.ACLs())
+	mechanism := strings.ToUpper(c.options.ValueOr("mechanism", c.caller().DefaultMechanism()))
 	if _, known := mechanisms[mechanism]; !known {
 		return opt.Errorf("--mechanism must be SCRAM-SHA-256 or SCRAM-SHA-512")
 	}
 	user := c.before.Find(c.name)
 	if len(user.Mechanisms) > 0 {
-		return fmt.Errorf("the user %s exists; `kalda users rotate` replaces its password, and `kalda acls` changes its rights", c.name)
+		return fmt.Errorf("the user %s exists; `kalda users rotate` replaces its password, and `kalda users grant` and `revoke` change its rights", c.name)
 	}
 	if !c.before.ACLsEnabled {
 		grants = nil
 	}
 	err = c.withClientFile(ctx, mechanism, func() error {
-		if err := c.grant(ctx, grants); err != nil {
+		if err := c.addACLs(ctx, grants); err != nil {
 			return fmt.Errorf("cannot add the ACLs: %w", err)
 		}
 		return c.storePassword(ctx, mechanism)
@@ -61,13 +57,8 @@ func (c *command) create(ctx context.Context) error {
 	if len(earlier) > 0 {
 		fmt.Fprintf(c.Err, "Warning: earlier ACLs for this name apply too: %s.\n", describeACLs(earlier))
 	}
-	for _, g := range grants {
-		stem, hasDot := strings.CutSuffix(g.Name, ".")
-		isLikeRegexp := hasDot && (strings.HasSuffix(stem, "-") || strings.HasSuffix(stem, "_"))
-		if isLikeRegexp && g.PatternType == kmsg.ACLResourcePatternTypePrefixed {
-			c.Warnf("'%s*' is a prefix here, and no regular expression. For the names that begin with %s, write '%[2]s*'.",
-				g.Name, stem)
-		}
+	if c.before.ACLsEnabled {
+		c.warnOfRegexps(requested)
 	}
 	if c.before.ACLsEnabled && c.options.Has("consume") && !c.options.Has("group") {
 		fmt.Fprintln(c.Err, "Warning: without --group, the user cannot join a consumer group or commit offsets.")
@@ -75,43 +66,7 @@ func (c *command) create(ctx context.Context) error {
 	return nil
 }
 
-// planGrants returns the fewest ACLs that give the rights in the options. Read and Write imply Describe, and
-// Write on any topic allows idempotent writes (KIP-679).
-func planGrants(o *opt.Options) (grants []kafkaquery.UserACL, _ error) {
-	rights := []struct {
-		flag      string
-		operation kmsg.ACLOperation
-		resource  kmsg.ACLResourceType
-	}{
-		{"produce", kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTopic},
-		{"consume", kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic},
-		{"group", kmsg.ACLOperationRead, kmsg.ACLResourceTypeGroup},
-		{"transactional-id", kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTransactionalId},
-	}
-	for _, right := range rights {
-		for _, name := range o.AllValues(right.flag) {
-			prefix, isPrefix := strings.CutSuffix(name, "*")
-			isBadTopic := right.resource == kmsg.ACLResourceTypeTopic && !topicName().MatchString(name)
-			if name == "" || isBadTopic || strings.ContainsAny(prefix, "*,") {
-				return nil, opt.Errorf("--%s %q is neither a name nor a prefix with a final *; repeat the option for several",
-					right.flag, name)
-			}
-			grant := kafkaquery.UserACL{
-				Permission: kmsg.ACLPermissionTypeAllow, Operation: right.operation, Host: "*",
-				ResourceType: right.resource, Name: name, PatternType: kmsg.ACLResourcePatternTypeLiteral,
-			}
-			if isPrefix && prefix != "" {
-				grant.Name, grant.PatternType = prefix, kmsg.ACLResourcePatternTypePrefixed
-			}
-			if !slices.Contains(grants, grant) {
-				grants = append(grants, grant)
-			}
-		}
-	}
-	return grants, nil
-}
-
-func (c *command) grant(ctx context.Context, grants []kafkaquery.UserACL) error {
+func (c *command) addACLs(ctx context.Context, grants []kafkaquery.UserACL) error {
 	if len(grants) == 0 {
 		return nil
 	}
@@ -141,7 +96,7 @@ func (c *command) rotate(ctx context.Context) error {
 		return fmt.Errorf("the user %s has no SCRAM login", c.name)
 	}
 	// The caller's own mechanism changes last, because a new connection may need the old password until then.
-	if stored[0] == c.defaultMechanism() {
+	if stored[0] == c.caller().DefaultMechanism() {
 		slices.Reverse(stored)
 	}
 	err := c.withClientFile(ctx, stored[len(stored)-1], func() error { return c.storePassword(ctx, stored...) })
@@ -171,7 +126,12 @@ func (c *command) delete(ctx context.Context) error {
 		}
 	}
 	if c.before.ACLsEnabled {
-		if err := c.revoke(ctx); err != nil {
+		allGrants := kmsg.DeleteACLsRequestFilter{
+			Principal: new("User:" + c.name), PermissionType: kmsg.ACLPermissionTypeAllow,
+			ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
+			Operation: kmsg.ACLOperationAny,
+		}
+		if err := c.removeACLs(ctx, allGrants); err != nil {
 			return fmt.Errorf("the login is gone, but its ACLs remain, so run the command again: %w", err)
 		}
 	}
@@ -187,13 +147,9 @@ func (c *command) delete(ctx context.Context) error {
 
 func isGrant(a kafkaquery.UserACL) bool { return a.Permission == kmsg.ACLPermissionTypeAllow }
 
-func (c *command) revoke(ctx context.Context) error {
+func (c *command) removeACLs(ctx context.Context, filters ...kmsg.DeleteACLsRequestFilter) error {
 	req := kmsg.NewPtrDeleteACLsRequest()
-	req.Filters = []kmsg.DeleteACLsRequestFilter{{
-		Principal: new("User:" + c.name), PermissionType: kmsg.ACLPermissionTypeAllow,
-		ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
-		Operation: kmsg.ACLOperationAny,
-	}}
+	req.Filters = filters
 	resp, err := req.RequestWith(ctx, c.client)
 	if err != nil {
 		return err
