@@ -58,7 +58,7 @@ func (s *Set) checkpointInterval() time.Duration {
 // newPacer spreads a periodic task on that many logs. If they all began at once, their syncs would occupy the
 // cores, and requests would wait. A slow disk falls behind the pacer, and then loses no time to it.
 func (s *Set) newPacer(logs int) *clock.Pacer {
-	const gap, partOfInterval = 5 * time.Millisecond, 5
+	const gap, partOfInterval = 100 * time.Millisecond, 5
 	return clock.NewPacer(s.stop, logs, gap, s.checkpointInterval()/partOfInterval)
 }
 
