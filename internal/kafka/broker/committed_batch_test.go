@@ -77,3 +77,26 @@ func TestACommitOfSeveralBatchesGivesAWaitingConsumerAllOfThem(t *testing.T) {
 		t.Errorf("the consumer got %v; want both batches, %v", got, stored)
 	}
 }
+
+// librdkafka sends a request for each partition, so its rate depends on how many may wait at once.
+func TestCopiesForConsumersLeaveRoomForFurtherRequests(t *testing.T) {
+	const partitions = 40
+	f := start(t)
+	f.wideReplicatedTopic(partitions)
+	consumer := f.sessionClient(-1, partitions)
+	consumer.req.MinBytes, consumer.req.MaxWaitMillis = 1, 600_000
+	consumer.send()
+	f.awaitParkedFetch()
+	producer := f.dial()
+	for n := range int32(partitions) {
+		req := produceTo("t", n, -1, records(1100)) // about 15 KiB
+		req.TimeoutMillis = 10_000
+		producer.send(req, 9)
+	}
+	for f.metrics.ParkedProduce.Load() < partitions && f.metrics.ProduceExpired.Load() == 0 {
+		time.Sleep(time.Millisecond)
+	}
+	if f.metrics.ProduceExpired.Load() > 0 {
+		t.Errorf("a request timed out before the last was read; want all %d to wait at once", partitions)
+	}
+}

@@ -99,6 +99,10 @@ func (r *Request) Defer(reply DeferredReply, deadline time.Time, retained int) {
 // ready.
 func (c *Conn) HasDeferred() bool { return !c.pipeline.empty() }
 
+// MayRetainOptional reports whether the next deferred reply may hold memory that only saves work. That is so
+// in the first quarter of maxDeferredBytes, so that such memory leaves room for most of maxDeferred replies.
+func (c *Conn) MayRetainOptional() bool { return c.pipeline.retainedBytes.Load() < maxDeferredBytes/4 }
+
 // SendReady writes the deferred replies that are due (see pipeline), in one write on the caller's goroutine.
 // It never waits for the client. The caller must hold no lock that AppendBody takes.
 func (c *Conn) SendReady() {

@@ -1,6 +1,7 @@
 package produce
 
 import (
+	"sync"
 	"time"
 
 	"github.com/kalda/kalda/internal/format/batch"
@@ -14,6 +15,9 @@ const retainedBytesPerEntry = 256
 
 // maxBatchCopyBytes bounds produce.batchCopy. It is the default batch.size of Java's producer.
 const maxBatchCopyBytes = 16 << 10
+
+// batchCopyPool is apart from producePool, so that a request without a copy retains no memory for one.
+var batchCopyPool = sync.Pool{New: func() any { return new([]byte) }}
 
 // minSyncTimeout is the lower bound for the timeout of a request with acks=1 that waits for a sync. Apache
 // Kafka ignores the timeout of such a request, so a client may have sent 0.
@@ -50,20 +54,24 @@ func (q *produce) deferReply(r *wire.Request) {
 			p.hosted.NotifyOnBatchCommit(p.Epoch, p.End, p.Stored, onEnd)
 		}
 	}
-	entries := len(q.topics) + len(q.partitions)
-	r.Defer(q, time.Now().Add(timeout), len(q.names)+cap(q.batchCopy)+retainedBytesPerEntry*entries)
+	retained := len(q.names) + retainedBytesPerEntry*(len(q.topics)+len(q.partitions))
+	if q.batchCopy != nil {
+		retained += cap(*q.batchCopy)
+	}
+	r.Defer(q, time.Now().Add(timeout), retained)
 }
 
 // copyForConsumers copies the batch that was just appended, if consumers wait for its commit. That saves each
 // of them a read from the file. It returns nil for a large batch, and for all but one of a request. Only the
 // oldest uncommitted batch is copied, so a partition has at most one copy at a time.
 func (q *produce) copyForConsumers(p *producePartition) batch.View {
-	fits := len(q.batchCopy) == 0 && len(p.Stored) > 0 && len(p.Stored) <= maxBatchCopyBytes
-	if !fits || q.acks != -1 || !p.hosted.ConsumersWaitAt(p.Base) {
+	fits := q.batchCopy == nil && len(p.Stored) > 0 && len(p.Stored) <= maxBatchCopyBytes
+	if !fits || q.acks != -1 || !p.hosted.ConsumersWaitAt(p.Base) || !q.conn.MayRetainOptional() {
 		return nil
 	}
-	q.batchCopy = append(q.batchCopy, p.Stored...)
-	return q.batchCopy
+	q.batchCopy = batchCopyPool.Get().(*[]byte)
+	*q.batchCopy = append((*q.batchCopy)[:0], p.Stored...)
+	return *q.batchCopy
 }
 
 // copyNames moves the topic names out of the connection's buffer, which the next request overwrites.

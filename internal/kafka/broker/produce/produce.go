@@ -34,8 +34,8 @@ type produce struct {
 	partitions      []producePartition // of all topics, in the request's order
 	sortKeys        []uint64           // scratch space for mayHaveDuplicates
 
-	names     []byte // holds the topics' names once copyNames has run
-	batchCopy []byte // holds one of the batches until it is committed, once copyForConsumers has chosen one
+	names     []byte  // holds the topics' names once copyNames has run
+	batchCopy *[]byte // holds one of the batches until it is committed, once copyForConsumers has chosen one
 
 	conn             *wire.Conn
 	trace            wire.Trace
@@ -114,10 +114,10 @@ func (q *produce) free() {
 	width := &q.conn.ProduceWidth
 	clear(q.topics)
 	clear(q.partitions)
-	*q = produce{
-		topics: q.topics[:0], partitions: q.partitions[:0], sortKeys: q.sortKeys,
-		names: q.names[:0], batchCopy: q.batchCopy[:0],
+	if q.batchCopy != nil {
+		batchCopyPool.Put(q.batchCopy)
 	}
+	*q = produce{topics: q.topics[:0], partitions: q.partitions[:0], sortKeys: q.sortKeys, names: q.names[:0]}
 	producePool.Put(width, q, max(cap(q.partitions), cap(q.topics)))
 }
 
