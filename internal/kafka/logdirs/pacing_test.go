@@ -74,3 +74,20 @@ func TestPeriodicRetentionBeginsOneLogAtATime(t *testing.T) {
 		}
 	})
 }
+
+func TestPausesDoNotLengthenTheIntervalBetweenSyncs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const logs = 200
+		f, _ := startManyLogs(t, logs)
+		time.Sleep(maxCheckpointInterval + time.Second)
+		for i := range logs {
+			f.appendOne(fmt.Sprint("t", i))
+		}
+		time.Sleep(maxCheckpointInterval)
+		for i := range logs {
+			if l := f.Partition(fmt.Sprint("t", i), 0).Log(); l.RecoveryPoint() < l.EndOffset() {
+				t.Fatalf("log %d is unsynced %v after an append; want it synced", i, maxCheckpointInterval)
+			}
+		}
+	})
+}

@@ -46,7 +46,8 @@ func (s *Set) Start() {
 }
 
 type task struct {
-	interval time.Duration
+	interval time.Duration // from the end of one run to the next
+	pauses   time.Duration // Up to this much of a run counts towards the interval.
 	run      func()
 	due      time.Time
 }
@@ -58,9 +59,12 @@ func (s *Set) checkpointInterval() time.Duration {
 // newPacer spreads a periodic task on that many logs. If they all began at once, their syncs would occupy the
 // cores, and requests would wait. A slow disk falls behind the pacer, and then loses no time to it.
 func (s *Set) newPacer(logs int) *clock.Pacer {
-	const gap, partOfInterval = 5 * time.Millisecond, 5
-	return clock.NewPacer(s.stop, logs, gap, s.checkpointInterval()/partOfInterval)
+	const gap = 5 * time.Millisecond
+	return clock.NewPacer(s.stop, logs, gap, s.maxPauses())
 }
+
+// maxPauses is the longest time over which newPacer spreads a task.
+func (s *Set) maxPauses() time.Duration { return s.checkpointInterval() / 5 }
 
 func (d *Dir) maintainRetention() {
 	cfg := &d.set.cfg
@@ -144,7 +148,7 @@ func (d *Dir) isShortOfSpace() bool {
 func (d *Dir) maintainLogs() {
 	s := d.set
 	s.runTasks(
-		&task{interval: s.checkpointInterval(), run: func() { d.checkpoint(s.newPacer) }},
+		&task{interval: s.checkpointInterval(), pauses: s.maxPauses(), run: func() { d.checkpoint(s.newPacer) }},
 		&task{interval: s.cfg.ProducerExpiryCheckInterval, run: d.expireProducers},
 	)
 }
@@ -169,8 +173,9 @@ func (s *Set) runTasks(tasks ...*task) {
 		if !clock.Sleep(s.stop, time.Until(next.due)) {
 			return
 		}
+		began := time.Now()
 		next.run()
-		next.due = time.Now().Add(next.interval)
+		next.due = time.Now().Add(next.interval - min(time.Since(began), next.pauses))
 	}
 }
 
