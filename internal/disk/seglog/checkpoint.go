@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/disk/vfs"
 )
 
@@ -19,17 +18,20 @@ import (
 //  3. Write the checkpoint files that have changed. Recovery points only name batches that are already
 //     synced.
 //  4. Record the boot id.
-func (d *Dir) Checkpoint(now int64) error { return d.PacedCheckpoint(now, clock.Unpaced) }
+func (d *Dir) Checkpoint(now int64) error {
+	return d.PacedCheckpoint(now, func(int) func() { return func() {} })
+}
 
-// PacedCheckpoint is Checkpoint with a pause before each flush of new batches.
-func (d *Dir) PacedCheckpoint(now int64, pacing clock.Pacing) error {
+// PacedCheckpoint is Checkpoint with a pause before each flush of new batches. pacing gets the most flushes
+// that there can be, and returns the pause, which must be safe for concurrent use.
+func (d *Dir) PacedCheckpoint(now int64, pacing func(flushes int) (pause func())) error {
 	d.commits.checkpoints.Add(1)
 	logs := d.queue.take()
 	postponed := logsToPostpone(logs, now)
-	pacer := pacing(len(logs) - len(postponed))
+	pause := pacing(len(logs) - len(postponed))
 	err := vfs.InParallel(vfs.ParallelSyncs, logs, func(l *Log) error {
 		if !postponed[l] && l.RecoveryPoint() < l.EndOffset() {
-			pacer.Wait()
+			pause()
 		}
 		if l.spec.OnCheckpoint != nil {
 			l.spec.OnCheckpoint(l, len(logs) > crowdedCheckpointLogs)
@@ -52,8 +54,8 @@ func (d *Dir) PacedCheckpoint(now int64, pacing clock.Pacing) error {
 	return errors.Join(err, d.saveBootID())
 }
 
-// crowdedCheckpointLogs is the most logs for which a checkpoint can afford a producer snapshot each. A snapshot
-// creates a file, removes another and syncs the folder, which costs more than the flush beside it.
+// crowdedCheckpointLogs is the most logs for which a checkpoint can afford a producer snapshot each. A
+// snapshot creates a file, removes another and syncs the folder, which costs more than the flush beside it.
 const crowdedCheckpointLogs = 32
 
 // closeIdleFiles closes the files that were not used since the previous call. Those of a segment with

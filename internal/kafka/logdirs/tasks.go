@@ -202,7 +202,8 @@ func (d *Dir) checkpoint(pacing clock.Pacing) {
 	if d.Failed() {
 		return
 	}
-	if err := d.disk.PacedCheckpoint(d.set.cfg.Now().UnixMilli(), pacing); err != nil {
+	pauseFor := func(flushes int) func() { return pacing(flushes).Wait }
+	if err := d.disk.PacedCheckpoint(d.set.cfg.Now().UnixMilli(), pauseFor); err != nil {
 		d.onCheckpointError(err)
 	}
 }

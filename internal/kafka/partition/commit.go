@@ -68,8 +68,8 @@ func (p *Partition) advanceHighWatermark(hw batch.Offset, n *Notifications) {
 	}
 }
 
-// batchEndingAt returns the oldest commit waiter's copy of its batch, if that ends at offset. The caller holds
-// mu.
+// batchEndingAt returns the oldest commit waiter's copy of its batch, if that ends at offset. The caller
+// holds mu.
 func (p *Partition) batchEndingAt(offset batch.Offset) batch.View {
 	if len(p.commitWaiters) == 0 || p.commitWaiters[0].offset != offset {
 		return nil
