@@ -9,25 +9,33 @@ import (
 )
 
 // Checkpoint does the directory's periodic work. The owner calls it every few seconds. It visits only the
-// logs in the checkpointQueue, and first lets their owners write producer snapshots. The steps are:
+// logs in the checkpointQueue. The steps are:
 //
-//  1. Flush the logs, except those that logsToPostpone leaves for a later call. A
-//     failed flush of one log does not keep the others from being flushed.
+//  1. Let each log's owner write a producer snapshot, and flush the log unless logsToPostpone leaves that for
+//     a later call. A failed flush of one log does not keep the others from being flushed.
 //  2. Close the files that were not used since the previous call, and update the files that list each log's
 //     holes (see damage_hints.go).
 //  3. Write the checkpoint files that have changed. Recovery points only name batches that are already
 //     synced.
 //  4. Record the boot id.
 func (d *Dir) Checkpoint(now int64) error {
+	return d.PacedCheckpoint(now, func(int) func() { return func() {} })
+}
+
+// PacedCheckpoint is Checkpoint with a pause before each flush of new batches. pacing gets the most flushes
+// that there can be, and returns the pause, which must be safe for concurrent use.
+func (d *Dir) PacedCheckpoint(now int64, pacing func(flushes int) (pause func())) error {
 	d.commits.checkpoints.Add(1)
 	logs := d.queue.take()
-	for _, l := range logs {
-		if l.spec.OnCheckpoint != nil {
-			l.spec.OnCheckpoint(l, len(logs) > flushesPerCheckpoint)
-		}
-	}
 	postponed := logsToPostpone(logs, now)
+	pause := pacing(len(logs) - len(postponed))
 	err := vfs.InParallel(vfs.ParallelSyncs, logs, func(l *Log) error {
+		if !postponed[l] && l.RecoveryPoint() < l.EndOffset() {
+			pause()
+		}
+		if l.spec.OnCheckpoint != nil {
+			l.spec.OnCheckpoint(l, len(logs) > crowdedCheckpointLogs)
+		}
 		if postponed[l] {
 			l.queueForCheckpoint()
 			return nil
@@ -45,6 +53,10 @@ func (d *Dir) Checkpoint(now int64) error {
 	}
 	return errors.Join(err, d.saveBootID())
 }
+
+// crowdedCheckpointLogs is the most logs for which a checkpoint can afford a producer snapshot each. A
+// snapshot creates a file, removes another and syncs the folder, which costs more than the flush beside it.
+const crowdedCheckpointLogs = 32
 
 // closeIdleFiles closes the files that were not used since the previous call. Those of a segment with
 // unsynced batches stay open, because the kernel may forget a failed write to a file that is closed.
