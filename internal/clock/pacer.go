@@ -32,6 +32,6 @@ func (p *Pacer) Wait() {
 	if p == nil {
 		return
 	}
-	earlier := time.Duration(p.started.Add(1) - 1)
-	Sleep(p.cancel, time.Until(p.first.Add(earlier*p.gap)))
+	earlier := p.started.Add(1) - 1
+	Sleep(p.cancel, time.Until(p.first.Add(time.Duration(earlier)*p.gap)))
 }
