@@ -13,28 +13,27 @@ import (
 )
 
 // startManyLogs starts a directory in which each of that many logs has an unsynced record.
-func startManyLogs(t *testing.T, logs int, configs ...string) (*fixture, *vfstest.Faults) {
+func startManyLogs(t *testing.T, logs int) (*fixture, *vfstest.Faults) {
 	faults := vfstest.NewFaults(vfs.NewMem())
 	f := newFixture(t, inMemory, func(c *Config) {
 		c.FS, c.Paths, c.RecoveryCheckpointInterval = faults, []string{"/one"}, time.Minute
-		c.InitialTaskDelay, c.RetentionCheckInterval = 7*time.Second, time.Hour
 	})
 	for i := range logs {
-		f.createTopic(fmt.Sprint("t", i), 1000, configs...)
+		f.createTopic(fmt.Sprint("t", i), 1000)
 		f.appendOne(fmt.Sprint("t", i))
 	}
 	f.Start()
 	return f, faults
 }
 
-// watchTimes returns a function that counts the files with an operation so far, by the time of their first.
-func watchTimes(faults *vfstest.Faults, op vfstest.Op, suffix string) func() map[time.Time]int {
+// watchSyncs returns a function that counts the segments that were synced, by the time of their first sync.
+func watchSyncs(faults *vfstest.Faults) func() map[time.Time]int {
 	var mu sync.Mutex
 	first := map[string]time.Time{}
-	faults.Watch(func(_ int, seen vfstest.Op, name string) {
+	faults.Watch(func(_ int, op vfstest.Op, name string) {
 		mu.Lock()
 		defer mu.Unlock()
-		if _, known := first[name]; seen == op && strings.HasSuffix(name, suffix) && !known {
+		if _, known := first[name]; op == vfstest.OpSync && strings.HasSuffix(name, ".log") && !known {
 			first[name] = time.Now()
 		}
 	})
@@ -53,26 +52,13 @@ func TestPeriodicCheckpointSyncsOneLogAtATimeWithinASecond(t *testing.T) {
 	for _, logs := range []int{20, 400} {
 		synctest.Test(t, func(t *testing.T) {
 			_, faults := startManyLogs(t, logs)
-			syncs := watchTimes(faults, vfstest.OpSync, ".log")
+			syncs := watchSyncs(faults)
 			time.Sleep(maxCheckpointInterval + time.Second)
 			if got := len(syncs()); got != logs {
 				t.Errorf("logs were synced at %d moments; want one for each of %d", got, logs)
 			}
 		})
 	}
-}
-
-func TestPeriodicRetentionBeginsOneLogAtATime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const logs = 20
-		_, faults := startManyLogs(t, logs, "retention.ms=1")
-		time.Sleep(6 * time.Second)
-		syncs := watchTimes(faults, vfstest.OpSync, ".snapshot")
-		time.Sleep(2 * time.Second)
-		if got := len(syncs()); got != logs {
-			t.Errorf("retention began at %d moments; want one for each of %d logs", got, logs)
-		}
-	})
 }
 
 func TestPausesDoNotLengthenTheIntervalBetweenSyncs(t *testing.T) {

@@ -56,14 +56,14 @@ func (s *Set) checkpointInterval() time.Duration {
 	return min(s.cfg.RecoveryCheckpointInterval, maxCheckpointInterval)
 }
 
-// newPacer spreads a periodic task on that many logs. If they all began at once, their syncs would occupy the
+// newPacer spreads a checkpoint of that many logs. If they all began at once, their syncs would occupy the
 // cores, and requests would wait. A slow disk falls behind the pacer, and then loses no time to it.
 func (s *Set) newPacer(logs int) *clock.Pacer {
 	const gap = 100 * time.Millisecond
 	return clock.NewPacer(s.stop, logs, gap, s.maxPauses())
 }
 
-// maxPauses is the longest time over which newPacer spreads a task.
+// maxPauses is the longest time over which newPacer spreads a checkpoint.
 func (s *Set) maxPauses() time.Duration { return s.checkpointInterval() / 5 }
 
 func (d *Dir) maintainRetention() {
@@ -76,12 +76,12 @@ func (d *Dir) maintainRetention() {
 			return
 		case <-due.C:
 			if d.awaitCurrentSettings() {
-				d.applyRetention(anyTopic, d.set.newPacer)
+				d.applyRetention(anyTopic)
 			}
 			due.Reset(cfg.RetentionCheckInterval)
 		case <-d.retentionDue:
 			if d.awaitCurrentSettings() {
-				d.applyRetention((*partition.Config).IsTieredCopy, clock.Unpaced)
+				d.applyRetention((*partition.Config).IsTieredCopy)
 				d.removeDeletedFiles()
 			}
 		}
@@ -262,12 +262,13 @@ func (s *Set) saveHighWatermarksOf(d *Dir) {
 // ApplyRetention deletes the segments that are past retention.
 func (s *Set) ApplyRetention() {
 	for _, d := range s.onlineDirs() {
-		d.applyRetention(anyTopic, clock.Unpaced)
+		d.applyRetention(anyTopic)
 	}
 }
 
-// applyRetention works on several partitions at once, because each waits for a series of syncs.
-func (d *Dir) applyRetention(selects func(*partition.Config) bool, pacing clock.Pacing) {
+// applyRetention works on several partitions at once, because each waits for a series of syncs. It is not
+// paced, because only partitions that run together share a write of the file of start offsets.
+func (d *Dir) applyRetention(selects func(*partition.Config) bool) {
 	s, now := d.set, d.set.cfg.Now().UnixMilli()
 	var due []*partition.Partition
 	d.forEachPartition(func(p *partition.Partition) {
@@ -275,9 +276,7 @@ func (d *Dir) applyRetention(selects func(*partition.Config) bool, pacing clock.
 			due = append(due, p)
 		}
 	})
-	pacer := pacing(len(due))
 	_ = vfs.InParallel(vfs.ParallelSyncs, due, func(p *partition.Partition) error {
-		pacer.Wait()
 		stillHere := !s.stopped() && !p.Offline() && DirOf(p) == d
 		if stillHere && !s.cleaner.deferRetention(p) {
 			s.applyRetentionTo(p, now)
