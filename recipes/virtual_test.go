@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kalda/kalda/internal/testing/clustertest"
@@ -167,16 +168,17 @@ func TestConfig_OutlivesALockBelowIt(t *testing.T) {
 func TestEndedWatches_LeaveNoGoroutines(t *testing.T) {
 	withVirtualEnsemble(t, func(e *virtualEnsemble) {
 		c := e.clientOf(0, e.leader)
-		count := func() int {
+		goroutines := func() []string {
 			time.Sleep(time.Second)
 			stacks := make([]byte, 16<<20)
+			synctest.Wait() // A goroutine that helps the collector is listed without its bubble.
 			all := strings.Split(string(stacks[:runtime.Stack(stacks, true)]), "\n\n")
 			bubble := all[0][strings.Index(all[0], "synctest bubble"):strings.Index(all[0], "\n")]
-			return len(slices.DeleteFunc(all, func(stack string) bool {
+			return slices.DeleteFunc(all, func(stack string) bool {
 				return !strings.Contains(stack, bubble) || !strings.Contains(stack, "kalda/recipes.")
-			}))
+			})
 		}
-		before := count()
+		before := goroutines()
 		for i := range 5 {
 			ctx, cancel := context.WithTimeout(e.ctx, time.Second)
 			for range c.WatchConfig(ctx, fmt.Sprint("/config", i)) {
@@ -192,8 +194,8 @@ func TestEndedWatches_LeaveNoGoroutines(t *testing.T) {
 			e.wantError(err, context.DeadlineExceeded)
 			cancel()
 		}
-		if after := count(); after != before {
-			e.Errorf("%d goroutines before, %d after", before, after)
+		if after := goroutines(); len(after) != len(before) {
+			e.Errorf("%d goroutines; want %d as before:\n%s", len(after), len(before), strings.Join(after, "\n\n"))
 		}
 	})
 }
