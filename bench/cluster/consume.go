@@ -54,9 +54,10 @@ func (c *cluster) newBacklog(l *load, batches int) (*backlog, error) {
 	restore := c.withoutDelays()
 	defer restore()
 	batch := encodeBatch(consumeBatchRecords, randomValue(1024))
-	const writersPerPartition = 8
 	var writers []func() error
 	for leader, partitions := range l.led {
+		// More connections at once would overflow the node's socket.listen.backlog.size of 50.
+		writersPerPartition := min(8, max(1, 32/len(partitions)))
 		for _, partition := range partitions {
 			request := encode(produceRequest(l.name, batch, partition))
 			for first := range writersPerPartition {
