@@ -25,7 +25,7 @@ var (
 	balance = operator.Printed("balance", "Fill new brokers", "--execute")
 
 	takeBackup    = operator.Printed("backup", "Back up", "--to")
-	verifyBackup  = operator.Printed("backup", "Back up", "verify")
+	verifyBackup  = operator.Printed("backup", "Verify backups", "verify")
 	restoreBackup = operator.Printed("backup", "Restore", "new1")
 	keepStandby   = operator.Printed("mirror", "Keep a standby", "kalda mirror")
 	rehearse      = operator.Printed("mirror", "Rehearse", "--dry-run")

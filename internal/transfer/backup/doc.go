@@ -1,19 +1,41 @@
-// Package backup copies a running cluster to an object store, and restores it with the same offsets. It puts
-// the mirror's reader in front of the store, and the mirror's writer behind it.
+// Package backup copies a running cluster to an object store, and restores it with the same offsets. A backup
+// reads the cluster with the mirror's reader, and a restore writes to a cluster with the mirror's writer.
+//
+// The store holds three kinds of objects, which package backupfile encodes. A pack holds chunks, each a run
+// of one partition's batches. A manifest describes one backup. A lease says that a backup is still running,
+// and which earlier backup it continues.
 //
 // Nothing here takes a lock, so a killed command never holds up the next one. Instead, no object changes once
 // it is written, and each command orders its steps so that it may end, or overlap with another, at any point.
+// For that, the store must list every object that has been written, as S3 does, and the commands' clocks must
+// agree within 10 minutes.
 //
-// A backup writes a lease, then its packs, then its manifest, and deletes its leases. It writes another lease
-// every 10 minutes. In its first round it then also writes a partial manifest, and goes on under a new id.
-// For two days, the next backup continues that, unless it leaves out some of those topics.
+// # Backing up
 //
-// A prune deletes old manifests, then the packs that no other backup needs. It replaces each partly needed
-// pack by a higher revision, so it frees only whole chunks. It keeps the latest backup, each that a lease of
-// the last hour names, and those that backup.LastCopies finds. If a later backup is whole, it first replaces
-// a last copy's manifest by a revision without the other topics. It frees nothing while a manifest that it
-// must keep is damaged.
+// A backup takes these steps:
 //
-// The store must list what has been written, as S3 does, and the commands' clocks must agree within 10
-// minutes.
+//  1. It writes a lease, and then another every 10 minutes.
+//  2. It writes its packs, in one or more rounds over the cluster.
+//  3. It writes its manifest.
+//  4. It deletes its leases.
+//
+// During the first round, the backup also saves its progress every 10 minutes. It writes a partial manifest,
+// and continues under a new id. A backup that starts within two days resumes from the partial manifest, if it
+// selects every topic that is unfinished there.
+//
+// # Pruning
+//
+// A prune deletes the old manifests first, and then the packs that no remaining backup needs. If only some
+// chunks of a pack are needed, the prune replaces the pack by a higher revision with those chunks. It never
+// divides a chunk.
+//
+// Whatever their age, a prune keeps these backups:
+//
+//   - the latest one;
+//   - each one that a lease of the last hour names;
+//   - the last whole one, and each that holds the last whole copy of something (see backup.LastCopies).
+//
+// If a later backup is whole, a backup of the third kind need not keep its other topics. The prune first
+// replaces its manifest by a revision without them. A prune frees nothing while a manifest that it must keep
+// is damaged, because it cannot know which packs that backup needs.
 package backup
