@@ -11,7 +11,7 @@ import (
 // A leader that no follower reaches would shrink the ISR to itself, and then commit nothing. So its request
 // for that shrink also names successors, and a controller that understands this elects one of them instead.
 // Either outcome raises the partition epoch, which makes every copy of the request stale. The whole argument
-// is in docs/dev/departures.md.
+// is in docs/dev/leader-changes.md.
 
 // maxWitnessWait bounds how long a shrink waits for FindWitnesses.
 const maxWitnessWait = 15 * time.Second

@@ -9,7 +9,7 @@ import (
 )
 
 // This file replaces state znodes that somebody has deleted. Apache's controller treats such a partition as
-// new, so that its leader epoch begins again at 0. docs/dev/departures.md has the argument.
+// new, so that its leader epoch begins again at 0. docs/dev/leader-changes.md has the argument.
 
 // leaderEpochsPerLoss is more than a partition is assumed to use between two losses of its state.
 const leaderEpochsPerLoss = 1_000_000
