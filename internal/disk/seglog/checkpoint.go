@@ -18,19 +18,29 @@ import (
 //  3. Write the checkpoint files that have changed. Recovery points only name batches that are already
 //     synced.
 //  4. Record the boot id.
-func (d *Dir) Checkpoint(now int64) error {
-	return d.PacedCheckpoint(now, func(int) func() { return func() {} })
-}
+func (d *Dir) Checkpoint(now int64) error { return d.PacedCheckpoint(now, Unpaced) }
 
-// PacedCheckpoint is Checkpoint with a pause before each flush of new batches. pacing gets the most flushes
-// that there can be, and returns the pause, which must be safe for concurrent use.
-func (d *Dir) PacedCheckpoint(now int64, pacing func(flushes int) (pause func())) error {
+// Pacing gets the number of logs whose new batches a checkpoint will flush. It returns the pause before each
+// of those flushes, which must be safe for concurrent use.
+type Pacing func(flushes int) (pause func())
+
+// Unpaced is the Pacing without pauses.
+func Unpaced(int) func() { return func() {} }
+
+// PacedCheckpoint is Checkpoint with a pause before each flush of new batches.
+func (d *Dir) PacedCheckpoint(now int64, pacing Pacing) error {
 	d.commits.checkpoints.Add(1)
 	logs := d.queue.take()
 	postponed := logsToPostpone(logs, now)
-	pause := pacing(len(logs) - len(postponed))
-	err := vfs.InParallel(vfs.ParallelSyncs, logs, func(l *Log) error {
+	paced := map[*Log]bool{}
+	for _, l := range logs {
 		if !postponed[l] && l.RecoveryPoint() < l.EndOffset() {
+			paced[l] = true
+		}
+	}
+	pause := pacing(len(paced))
+	err := vfs.InParallel(vfs.ParallelSyncs, logs, func(l *Log) error {
+		if paced[l] {
 			pause()
 		}
 		if l.spec.OnCheckpoint != nil {

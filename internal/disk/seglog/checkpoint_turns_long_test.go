@@ -4,6 +4,7 @@ package seglog
 
 import (
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
@@ -79,5 +80,30 @@ func TestEpochFilesTakeTurnsAfterAFailover(t *testing.T) {
 			t.Errorf("round %d: %d files have the new epoch, want %d; the first log is synced up to %d", round,
 				written, want, logs[0].RecoveryPoint())
 		}
+	}
+}
+
+func TestOnlyFlushesOfNewBatchesArePaced(t *testing.T) {
+	t.Parallel()
+	d := openDir(t, vfs.NewMem())
+	logs := openPartitions(t, d, 10)
+	for _, l := range logs {
+		appendBatches(t, l, 1)
+	}
+	noErrors(t, d.Checkpoint(1_000_000))
+	for _, l := range logs[:3] {
+		appendBatches(t, l, 1)
+	}
+	for _, l := range logs[3:] {
+		l.queueForCheckpoint() // as a read does
+	}
+	var announced int
+	var pauses atomic.Int32
+	noErrors(t, d.PacedCheckpoint(1_005_000, func(flushes int) func() {
+		announced = flushes
+		return func() { pauses.Add(1) }
+	}))
+	if announced != 3 || pauses.Load() != 3 {
+		t.Errorf("the checkpoint announced %d flushes and paused %d times; want 3 of each", announced, pauses.Load())
 	}
 }

@@ -56,14 +56,14 @@ func (s *Set) checkpointInterval() time.Duration {
 	return min(s.cfg.RecoveryCheckpointInterval, maxCheckpointInterval)
 }
 
-// newPacer spreads a checkpoint of that many logs. If they all began at once, their syncs would occupy the
-// cores, and requests would wait. A slow disk falls behind the pacer, and then loses no time to it.
-func (s *Set) newPacer(logs int) *clock.Pacer {
+// pace spreads the flushes of a checkpoint. If they all began at once, their syncs would occupy the cores,
+// and requests would wait. A slow disk falls behind the pacer, and then loses no time to it.
+func (s *Set) pace(flushes int) (pause func()) {
 	const gap = 100 * time.Millisecond
-	return clock.NewPacer(s.stop, logs, gap, s.maxPauses())
+	return clock.NewPacer(s.stop, flushes, gap, s.maxPauses()).Wait
 }
 
-// maxPauses is the longest time over which newPacer spreads a checkpoint.
+// maxPauses is the longest time over which pace spreads a checkpoint.
 func (s *Set) maxPauses() time.Duration { return s.checkpointInterval() / 5 }
 
 func (d *Dir) maintainRetention() {
@@ -148,7 +148,7 @@ func (d *Dir) isShortOfSpace() bool {
 func (d *Dir) maintainLogs() {
 	s := d.set
 	s.runTasks(
-		&task{interval: s.checkpointInterval(), pauses: s.maxPauses(), run: func() { d.checkpoint(s.newPacer) }},
+		&task{interval: s.checkpointInterval(), pauses: s.maxPauses(), run: func() { d.checkpoint(s.pace) }},
 		&task{interval: s.cfg.ProducerExpiryCheckInterval, run: d.expireProducers},
 	)
 }
@@ -194,16 +194,15 @@ func (d *Dir) forEachPartition(fn func(p *partition.Partition)) {
 func (s *Set) Checkpoint() {
 	for _, d := range s.onlineDirs() {
 		d.removeDeletedFiles()
-		d.checkpoint(clock.Unpaced)
+		d.checkpoint(seglog.Unpaced)
 	}
 }
 
-func (d *Dir) checkpoint(pacing clock.Pacing) {
+func (d *Dir) checkpoint(pacing seglog.Pacing) {
 	if d.Failed() {
 		return
 	}
-	pauseFor := func(flushes int) func() { return pacing(flushes).Wait }
-	if err := d.disk.PacedCheckpoint(d.set.cfg.Now().UnixMilli(), pauseFor); err != nil {
+	if err := d.disk.PacedCheckpoint(d.set.cfg.Now().UnixMilli(), pacing); err != nil {
 		d.onCheckpointError(err)
 	}
 }

@@ -51,7 +51,7 @@ func (q *produce) deferReply(r *wire.Request) {
 		if q.acks == 1 {
 			p.hosted.NotifyOnSync(p.Epoch, p.End, onEnd)
 		} else {
-			p.hosted.NotifyOnBatchCommit(p.Epoch, p.End, p.Stored, onEnd)
+			p.hosted.NotifyOnBatchCommit(p.Epoch, p.End, p.forConsumers, onEnd)
 		}
 	}
 	retained := len(q.names) + retainedBytesPerEntry*(len(q.topics)+len(q.partitions))
@@ -64,13 +64,13 @@ func (q *produce) deferReply(r *wire.Request) {
 // copyForConsumers copies the batch that was just appended, if consumers wait for its commit. That saves each
 // of them a read from the file. It returns nil for a large batch, and for all but one of a request. Only the
 // oldest uncommitted batch is copied, so a partition has at most one copy at a time.
-func (q *produce) copyForConsumers(p *producePartition) batch.View {
-	fits := q.batchCopy == nil && len(p.Stored) > 0 && len(p.Stored) <= maxBatchCopyBytes
+func (q *produce) copyForConsumers(p *producePartition, stored batch.View) batch.View {
+	fits := q.batchCopy == nil && len(stored) > 0 && len(stored) <= maxBatchCopyBytes
 	if !fits || q.acks != -1 || !p.hosted.ConsumersWaitAt(p.Base) || !q.conn.MayRetainOptional() {
 		return nil
 	}
 	q.batchCopy = batchCopyPool.Get().(*[]byte)
-	*q.batchCopy = append((*q.batchCopy)[:0], p.Stored...)
+	*q.batchCopy = append((*q.batchCopy)[:0], stored...)
 	return *q.batchCopy
 }
 

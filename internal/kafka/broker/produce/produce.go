@@ -62,6 +62,7 @@ type producePartition struct {
 	appendFailed       bool                 // the partition itself refused the batch
 	awaitsCommit       bool                 // the reply waits for the high watermark, or with acks=1 for a sync
 	commitCode         atomic.Int32         // the code with which that wait ended, or serving.StillWaiting
+	forConsumers       batch.View           // a copy of the batch that awaits its commit; see copyForConsumers
 
 	sequence     batchSequence
 	afterRefusal bool // an earlier batch of the producer was refused; see followsRefusal
@@ -290,7 +291,8 @@ func (q *produce) appendBatch(p *producePartition, v batch.View, now int64) {
 		AfterRefusal: p.afterRefusal,
 	}
 	p.AppendResult = p.hosted.AppendClient(v, options, &q.wakeups)
-	p.records, p.Stored = nil, q.copyForConsumers(p) // The connection reuses its buffer while the reply waits.
+	stored := p.Stored
+	p.records, p.Stored = nil, nil // The connection reuses its buffer while the reply waits.
 	if p.Code != kerr.None {
 		p.appendFailed = true
 		q.b.Metrics.BytesRejected.Add(int64(len(v)))
@@ -302,6 +304,7 @@ func (q *produce) appendBatch(p *producePartition, v batch.View, now int64) {
 	if acksAll && !p.hosted.Committed(p.Epoch, p.End) ||
 		q.acks == 1 && !p.hosted.MayAcknowledge(p.Epoch, p.End) {
 		p.awaitsCommit = true
+		p.forConsumers = q.copyForConsumers(p, stored)
 		q.uncommittedCount.Add(1)
 	}
 }
