@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-all=(loopback fleet init distance tmpfs ensemble distant-ensemble)
+all=(steady loopback fleet init distance tmpfs ensemble distant-ensemble)
 parts=()
 while [[ $# -gt 0 && $1 != -* ]]; do
   if [[ " ${all[*]} " != *" $1 "* ]]; then
@@ -16,6 +16,7 @@ while [[ $# -gt 0 && $1 != -* ]]; do
   shift
 done
 [ ${#parts[@]} -gt 0 ] || parts=("${all[@]}")
+given=("$@")
 flags=(-duration 8s -warmup 16m "$@")
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -32,6 +33,12 @@ on_tmpfs() {
 
 measure() {
   case $1 in
+    steady) # The rows that need new JVMs come last.
+      bench/cluster.sh -rounds 5 -duration 60s -control=false -warmup 16m "${given[@]}" \
+        {,synced-}steady-keyed-1500 {,synced-}steady-bulk-20000 brief-steady-{keyed-750,bulk-1000} \
+        brief-steady-{keyed-retention-750,bulk-retention-20000,keyed-backlog-750,bulk-backlog-1000,java-750} \
+        brief-init-steady-{keyed-750,bulk-1000}
+      ;;
     loopback)
       bench/cluster.sh "${flags[@]}" produce-sync-12 synced-produce-sync-12 both-synced-produce-sync-12 \
         both-synced-produce-64k produce-64k java-group

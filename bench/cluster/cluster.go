@@ -61,11 +61,13 @@ func newNodes(o *options, kind string, size int) (nodes []*node) {
 	for id := range size {
 		k := o.env.NewKafka(fmt.Sprint(kind, "-", id), launch.Kalda, id)
 		k.StopLimit = 10 * time.Minute
-		if kind == apache || kind == apacheZK {
+		switch {
+		case o.isApache(kind):
+			k.Kind, k.Release, k.JVM = launch.Apache, o.apache, cmp.Or(os.Getenv("HEAP"), launch.FullJVM)
+		case kind == apache || kind == apacheZK:
 			k.Binary = o.baseline
-			if o.baseline == "" {
-				k.Kind, k.Release, k.JVM = launch.Apache, o.apache, cmp.Or(os.Getenv("HEAP"), launch.FullJVM)
-			}
+		case kind == earlier:
+			k.Binary = o.earlier
 		}
 		nodes = append(nodes, &node{Kafka: k, addr: k.Address()})
 	}
@@ -85,7 +87,7 @@ func newCluster(o *options, kind string, r row) (_ *cluster, err error) {
 	}
 	var client *tls.Config
 	secured := ""
-	c.hasACLs = r.security == withACLs && (kind == kalda || o.baseline == "")
+	c.hasACLs = r.security == withACLs && (kind != apache || o.baseline == "")
 	if c.hasACLs {
 		secured = authorizerProperties
 	} else if r.security == withTLS {

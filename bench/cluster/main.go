@@ -29,6 +29,8 @@ const (
 	kalda  = "kalda"
 	apache = "apache"
 
+	earlier = "earlier" // The binary of -earlier.
+
 	// In ZooKeeper mode.
 	kaldaZK  = "kalda-zk"
 	apacheZK = "apache-zk"
@@ -36,7 +38,7 @@ const (
 
 type options struct {
 	kalda, apache      string
-	baseline           string
+	baseline, earlier  string
 	properties         string
 	syncSetting        string
 	env                *launch.Env
@@ -52,6 +54,7 @@ func main() {
 	flag.StringVar(&o.kalda, "kalda", "", "Kalda's `binary` (default: built from the repository)")
 	flag.StringVar(&o.apache, "apache", "", "the `release` of Apache Kafka to compare with, such as kafka-4.4 (default: Kalda alone)")
 	flag.StringVar(&o.baseline, "baseline", "", "a Kalda `binary` to compare with, in place of Apache")
+	flag.StringVar(&o.earlier, "earlier", "", "a Kalda `binary` to measure in each round too, as a third side")
 	flag.IntVar(&o.rounds, "rounds", 0, "measurements of each side (default: the row's own)")
 	flag.DurationVar(&o.duration, "duration", 0, "length of a measurement (default: the row's own)")
 	flag.DurationVar(&o.warmup, "warmup", compare.DefaultWarmUpLimit,
@@ -89,6 +92,11 @@ func run(o *options, names []string) error {
 			return err
 		}
 	}
+	if o.earlier != "" {
+		if o.earlier, err = filepath.Abs(o.earlier); err != nil {
+			return err
+		}
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if o.machine, err = newMachine(ctx, o, rows); err != nil {
@@ -123,7 +131,7 @@ func run(o *options, names []string) error {
 // benchmark is one run. Clusters stay up from row to row, so that Apache's stays warm.
 type benchmark struct {
 	*options
-	clusters map[string]*cluster // by kalda and apache
+	clusters map[string]*cluster // by side
 	cache    pageCache
 	results  compare.Results
 	java     *javaClients // while a row needs them
@@ -141,15 +149,21 @@ func (b *benchmark) runRow(ctx context.Context, r row) (err error) {
 		return err
 	}
 	sides := b.sides(r)
+	if !r.brief {
+		r.rounds, r.duration = cmp.Or(b.rounds, r.rounds), cmp.Or(b.duration, r.duration)
+		if b.earlier != "" && !r.zooKeeper {
+			sides = slices.Insert(sides, 1, earlier)
+		}
+	}
 	// Apache comes first: its long warm-up also warms the Java clients.
 	for _, side := range slices.Backward(sides) {
 		if err := b.warmUp(ctx, r, side); err != nil {
 			return err
 		}
 	}
-	pooled := map[string]*steadyTimes{kalda: {}, apache: {}}
-	for _, side := range compare.Turns(sides, cmp.Or(b.rounds, r.rounds)) {
-		figures, err := b.measure(ctx, r, side, cmp.Or(b.duration, r.duration))
+	pooled := map[string]*steadyTimes{kalda: {}, earlier: {}, apache: {}}
+	for _, side := range compare.Turns(sides, r.rounds) {
+		figures, err := b.measure(ctx, r, side, r.duration)
 		if err != nil {
 			return fmt.Errorf("%s: %w", side, err)
 		}
@@ -158,8 +172,9 @@ func (b *benchmark) runRow(ctx context.Context, r row) (err error) {
 			pooled[side].add(c.lastTimes)
 		}
 	}
-	b.record(r, kalda, pooled[kalda].pooledFigures())
-	b.record(r, apache, pooled[apache].pooledFigures())
+	for _, side := range []string{kalda, earlier, apache} {
+		b.record(r, side, pooled[side].pooledFigures())
+	}
 	return nil
 }
 
@@ -184,7 +199,7 @@ func (b *benchmark) sides(r row) []string {
 		b.results.Note("%s: Apache is not run: %v", r.name, err)
 		return []string{ours}
 	}
-	if r.steadyLoad && b.control {
+	if r.steadyLoad && b.control && !r.brief {
 		return []string{kalda, apache, compare.Control}
 	}
 	return []string{ours, theirs}

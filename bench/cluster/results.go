@@ -16,7 +16,8 @@ type figure struct {
 
 func milliseconds(d time.Duration) float64 { return d.Seconds() * 1000 }
 
-// tables returns two tables for ZooKeeper mode, and one that compares KRaft mode with the side titled base.
+// tables returns two tables for ZooKeeper mode. Two more compare KRaft mode with the side titled base, and
+// with the binary of -earlier.
 func tables(base string) []compare.Table {
 	zooKeeperMode := func(side, title string) compare.Table {
 		return compare.Table{
@@ -32,6 +33,13 @@ func tables(base string) []compare.Table {
 			Ours:    compare.Column{Side: kalda, Title: "Kalda"},
 			Base:    compare.Column{Side: apache, Title: base},
 			Include: func(has func(string) bool) bool { return !has(kaldaZK) && !has(apacheZK) },
+		},
+		{
+			Ours:    compare.Column{Side: kalda, Title: "Kalda"},
+			Base:    compare.Column{Side: earlier, Title: "earlier Kalda"},
+			Include: func(has func(string) bool) bool { return has(earlier) },
+			// The control measures the side titled base.
+			WithoutControl: true,
 		},
 	}
 }

@@ -20,6 +20,7 @@ type row struct {
 	nodes, rounds int
 	duration      time.Duration
 	steadyLoad    bool   // gets a warm-up and a control
+	brief         bool   // keeps its own rounds and duration, and has no control and no third side
 	bulk          bool   // writes gigabytes
 	zooKeeper     bool   // measures ZooKeeper mode
 	javaClients   bool   // runs Apache's clients
@@ -33,6 +34,9 @@ type row struct {
 	security      security
 	measure       func(ctx context.Context, c *cluster, d time.Duration) ([]figure, error)
 }
+
+// briefDuration lets a row with the prefix brief- pool a minute for each side.
+const briefDuration = 20 * time.Second
 
 // durability is the prefix of a row's name that says which sides sync a write before they acknowledge it.
 type durability string
@@ -58,7 +62,7 @@ const rowsHelp = `other rows: consume slow-consumers moves moves-10mb produce-on
   steady-keyed-N steady-bulk-N steady-java-N for N records a second; retention- or backlog- may precede N
   fleet-apps fleet-wide fleet-fanout fleet-connect fleet-commit fleet-by-time fleet-metadata fleet-ends
   fleet for those eight; the last three also with -N partitions, a multiple of 12 from 720
-prefixes, in this order: rttMS-, fsyncMS-, synced- or both-synced-, tls- or acls- or init-, single-`
+prefixes, in this order: brief-, rttMS-, fsyncMS-, synced- or both-synced-, tls- or acls- or init-, single-`
 
 func selectRows(names []string) ([]row, error) {
 	if len(names) == 0 {
@@ -107,6 +111,7 @@ func rowNamed(name string) row {
 		return g.row(name)
 	}
 	r := row{name: name, nodes: 3, rounds: compare.DefaultRounds, duration: compare.DefaultDuration}
+	r.brief = cutPrefix(&name, "brief-") != ""
 	r.conditions, r.load, r.delayed = slow.CutPrefix(name)
 	r.durability = cutPrefix(&r.load, kaldaSynced, bothSynced)
 	r.security = cutPrefix(&r.load, withTLS, withACLs, withInit)
@@ -123,6 +128,9 @@ func rowNamed(name string) row {
 	r.steadyLoad = r.measure != nil
 	if !r.steadyLoad {
 		r.chooseEvent()
+	}
+	if r.brief {
+		r.rounds, r.duration = compare.DefaultRounds, briefDuration
 	}
 	return r
 }

@@ -34,7 +34,7 @@ func TestSteadyRows(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i, want := range []string{"steady-keyed", "steady-bulk-backlog", "steady-java"} {
+	for i, want := range []string{"steady-keyed", "steady-bulk", "steady-java"} {
 		if r := rows[i]; r.load != want || !r.steadyLoad || r.javaClients != (want == "steady-java") {
 			t.Errorf("row %s = %+v; want the warm-up of %s, with Java's clients only by name", r.name, r, want)
 		}
@@ -43,6 +43,13 @@ func TestSteadyRows(t *testing.T) {
 		if _, err := selectRows([]string{name}); err == nil {
 			t.Errorf("%s was accepted; want an error", name)
 		}
+	}
+}
+
+func TestBriefRow(t *testing.T) {
+	r := rowNamed("brief-init-steady-keyed-750")
+	if !strings.HasPrefix(r.name, "brief-") || r.security != withInit || r.rounds != 3 || r.duration != briefDuration {
+		t.Errorf("got %+v; want the whole name, the cluster of init, and 3 rounds of %v", r, briefDuration)
 	}
 }
 

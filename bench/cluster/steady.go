@@ -67,7 +67,7 @@ func (r *row) chooseFixedRate() {
 			return
 		}
 		r.measure, r.rounds, r.javaClients = f.measure, steadyRounds, f.java
-		r.load = strings.TrimSuffix(r.load, "-"+rest) // All rates share a warm-up.
+		r.load = steadyPrefix + strings.TrimSuffix(name, "-") // All rates and backgrounds share a warm-up.
 	}
 }
 

@@ -75,6 +75,8 @@ type Table struct {
 	Ours, Base Column
 	// Include chooses figures by the sides that have them.
 	Include func(has func(side string) bool) bool
+	// WithoutControl says that the side Control did not measure Base's servers.
+	WithoutControl bool
 }
 
 // Print writes Markdown tables with one figure to a cell, and then the notes. It leaves out an empty table.
@@ -91,7 +93,7 @@ func (r *Results) Print(tables ...Table) {
 			}
 			ours, base := s.values[t.Ours.Side], s.values[t.Base.Side]
 			var previous []float64 // the base's value before each round
-			if control := s.values[Control]; control != nil {
+			if control := s.values[Control]; control != nil && !t.WithoutControl {
 				previous = slices.Concat(control, base)
 			}
 			fmt.Fprintf(r.Out, "%s| %s | %s | %s | %s | %s | %s |\n", header, s.row, s.figure,
@@ -130,12 +132,14 @@ func format(value float64) string {
 
 // ratioCells gives the median, the lowest and the highest of the ratios within each round.
 func ratioCells(values, base []float64) string {
-	ratios := make([]float64, min(len(values), len(base)))
+	var ratios []float64
+	for i := range min(len(values), len(base)) {
+		if base[i] != 0 {
+			ratios = append(ratios, values[i]/base[i])
+		}
+	}
 	if len(ratios) == 0 {
 		return "- | - | -"
-	}
-	for i := range ratios {
-		ratios[i] = values[i] / base[i]
 	}
 	return format(median(ratios)) + " | " + format(slices.Min(ratios)) + " | " + format(slices.Max(ratios))
 }
