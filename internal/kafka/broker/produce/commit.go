@@ -98,11 +98,22 @@ func (q *produce) AppendBody(dst []byte) []byte {
 		}
 	}
 	dst = q.appendResponse(dst)
-	// After a timeout, a partition still holds a callback that uses q, so q must not return to the pool.
+	q.releaseAfterReply()
+	return dst
+}
+
+// releaseAfterReply frees q, unless it has timed out: a partition then still holds a callback that uses q.
+// Such a request only drops its batch copy, which no budget counts any more. The copy is not reused, because
+// its partition may still wait for the commit.
+func (q *produce) releaseAfterReply() {
 	if q.Ready() {
 		q.free()
+		return
 	}
-	return dst
+	q.batchCopy = nil
+	for i := range q.partitions {
+		q.partitions[i].forConsumers = nil
+	}
 }
 
 // applyCommitResult sets a partition's result from how its wait for the high watermark ended.
