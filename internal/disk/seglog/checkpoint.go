@@ -44,7 +44,7 @@ func (d *Dir) PacedCheckpoint(now int64, pacing Pacing) error {
 			pause()
 		}
 		if l.spec.OnCheckpoint != nil {
-			l.spec.OnCheckpoint(l, len(logs) > crowdedCheckpointLogs)
+			l.spec.OnCheckpoint(l, len(logs) > l.crowdedCheckpointLogs())
 		}
 		if postponed[l] {
 			l.queueForCheckpoint()
@@ -64,9 +64,15 @@ func (d *Dir) PacedCheckpoint(now int64, pacing Pacing) error {
 	return errors.Join(err, d.saveBootID())
 }
 
-// crowdedCheckpointLogs is the most logs for which a checkpoint can afford a producer snapshot each. A
+// crowdedCheckpointLogs returns the most logs of a checkpoint in which l can afford a producer snapshot. A
 // snapshot creates a file, removes another and syncs the folder, which costs more than the flush beside it.
-const crowdedCheckpointLogs = 32
+// It saves a tiered log more, because that log's replay reads whole batches instead of their headers.
+func (l *Log) crowdedCheckpointLogs() int {
+	if l.Tiered() {
+		return flushesPerCheckpoint
+	}
+	return 32
+}
 
 // closeIdleFiles closes the files that were not used since the previous call. Those of a segment with
 // unsynced batches stay open, because the kernel may forget a failed write to a file that is closed.

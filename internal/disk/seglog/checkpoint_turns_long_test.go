@@ -107,3 +107,27 @@ func TestOnlyFlushesOfNewBatchesArePaced(t *testing.T) {
 		t.Errorf("the checkpoint announced %d flushes and paused %d times; want 3 of each", announced, pauses.Load())
 	}
 }
+
+func TestACheckpointIsCrowdedLaterForATieredLog(t *testing.T) {
+	t.Parallel()
+	for count, want := range map[int]struct{ local, tiered bool }{
+		32: {false, false}, 33: {true, false}, 500: {true, false}, 501: {true, true},
+	} {
+		d := openDir(t, vfs.NewMem())
+		logs := openPartitions(t, d, count)
+		tiered := logs[1].Config()
+		tiered.Tiered = true
+		logs[1].SetConfig(tiered)
+		got := want
+		got.local, got.tiered = !want.local, !want.tiered
+		logs[0].spec.OnCheckpoint = func(_ *Log, crowded bool) { got.local = crowded }
+		logs[1].spec.OnCheckpoint = func(_ *Log, crowded bool) { got.tiered = crowded }
+		for _, l := range logs {
+			appendBatches(t, l, 1)
+		}
+		noErrors(t, d.Checkpoint(1_000_000))
+		if got != want {
+			t.Errorf("a checkpoint of %d logs is crowded for %+v; want %+v", count, got, want)
+		}
+	}
+}
