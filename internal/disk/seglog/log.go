@@ -50,7 +50,7 @@ type Spec struct {
 	OnSync func(error)
 
 	// OnCheckpoint, if set, is called when a checkpoint visits the log, with no lock of the log held. The owner
-	// may then write a producer snapshot. crowded says that the checkpoint visits over crowdedCheckpointLogs.
+	// may then write a producer snapshot. crowded says that it visits over l.crowdedCheckpointLogs() logs.
 	OnCheckpoint func(l *Log, crowded bool)
 
 	// OnVerified, if set, is called with each entry whose checksum is verified while the log is loaded, with

@@ -109,6 +109,7 @@ func (q *produce) appendVerified(codes []kerr.Code) {
 		}
 		if p.Code != kerr.None {
 			q.recordFailure(p)
+			p.records = nil // A deferred reply must not retain the batch's copy, which no budget counts.
 		}
 	}
 }
