@@ -14,7 +14,7 @@ cd "$(dirname "$0")/.."
 race() { CGO_ENABLED=1 go test -race -timeout 60m "$@"; }
 
 data_path() {
-  race -cpu 1 ./internal/kafka/{wire,broker,partition,waiting,fetcher,fetchsession,coordinator} \
+  race -cpu 1 ./internal/kafka/{wire,broker,broker/fetchsession,partition,waiting,replication/fetcher,coordinator} \
     ./internal/disk/{seglog,journal} ./internal/quorum ./internal/zookeeper/{ensemble,zabnet} ./internal/testing/clustertest
 }
 

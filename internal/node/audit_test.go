@@ -13,7 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/format/montag"
 	"github.com/kalda/kalda/internal/format/principal"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
-	"github.com/kalda/kalda/internal/kafka/controllerapi"
+	"github.com/kalda/kalda/internal/kafka/controller/controllerapi"
 	"github.com/kalda/kalda/internal/security/onbehalf"
 )
 

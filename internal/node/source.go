@@ -6,7 +6,7 @@ import (
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/kafka/broker"
-	"github.com/kalda/kalda/internal/kafka/lifecycle"
+	"github.com/kalda/kalda/internal/kafka/broker/lifecycle"
 )
 
 // metadataSource is the part of a node that depends on where the cluster keeps its metadata. The node calls

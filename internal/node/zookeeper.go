@@ -10,7 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/apachescript"
 	"github.com/kalda/kalda/internal/kafka/broker"
-	"github.com/kalda/kalda/internal/kafka/lifecycle"
+	"github.com/kalda/kalda/internal/kafka/broker/lifecycle"
 	"github.com/kalda/kalda/internal/kafka/zkmode/zkbroker"
 	"github.com/kalda/kalda/internal/kafka/zkmode/zkcontroller"
 	"github.com/kalda/kalda/internal/peer"

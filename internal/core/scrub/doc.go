@@ -1,3 +1,3 @@
 // Package scrub decides how fast and how often a broker verifies the checksums in its log directories.
-// Package kafka/repair drives it.
+// Package kafka/replication/repair drives it.
 package scrub

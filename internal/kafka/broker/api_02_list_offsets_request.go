@@ -6,8 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/kafka/broker/wirecodec"
 	"github.com/kalda/kalda/internal/kafka/partition"
-	"github.com/kalda/kalda/internal/kafka/wirecodec"
 )
 
 // maxPooledOffsetQueries bounds the memory of a pooled listOffsets to about 20 MiB.

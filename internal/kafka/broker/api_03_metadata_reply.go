@@ -11,8 +11,8 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/kafka/broker/serving"
+	"github.com/kalda/kalda/internal/kafka/broker/wirecodec"
 	"github.com/kalda/kalda/internal/kafka/wire"
-	"github.com/kalda/kalda/internal/kafka/wirecodec"
 )
 
 // metadataReply is a response to Metadata. It refers to the partitions of an image and encodes them from

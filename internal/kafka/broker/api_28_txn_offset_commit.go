@@ -9,7 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/broker/serving"
-	"github.com/kalda/kalda/internal/kafka/txnclient"
+	"github.com/kalda/kalda/internal/kafka/coordinator/txnclient"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 

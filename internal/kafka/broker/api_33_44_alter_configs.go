@@ -7,7 +7,7 @@ import (
 
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
-	"github.com/kalda/kalda/internal/kafka/dynconfig"
+	"github.com/kalda/kalda/internal/kafka/broker/dynconfig"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 

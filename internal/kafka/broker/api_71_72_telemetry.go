@@ -8,7 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/otlp"
-	"github.com/kalda/kalda/internal/kafka/clientmetrics"
+	"github.com/kalda/kalda/internal/kafka/broker/clientmetrics"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/broker/serving"
-	"github.com/kalda/kalda/internal/kafka/sharepartition"
+	"github.com/kalda/kalda/internal/kafka/broker/sharepartition"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 

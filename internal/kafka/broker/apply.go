@@ -7,8 +7,8 @@ import (
 	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/kafka/hosting"
 	"github.com/kalda/kalda/internal/kafka/partition"
+	"github.com/kalda/kalda/internal/kafka/replication/hosting"
 )
 
 // ApplyImage creates, updates and removes this broker's replicas as img assigns them, and then publishes img.

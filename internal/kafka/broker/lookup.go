@@ -4,8 +4,8 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/broker/serving"
-	"github.com/kalda/kalda/internal/kafka/sharepartition"
-	"github.com/kalda/kalda/internal/kafka/txnclient"
+	"github.com/kalda/kalda/internal/kafka/broker/sharepartition"
+	"github.com/kalda/kalda/internal/kafka/coordinator/txnclient"
 )
 
 // The topics that coordinators keep their state in.

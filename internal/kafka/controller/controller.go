@@ -8,7 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/quota"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
-	"github.com/kalda/kalda/internal/kafka/liveness"
+	"github.com/kalda/kalda/internal/kafka/controller/liveness"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/quorum"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/controller"
-	"github.com/kalda/kalda/internal/kafka/liveness"
+	"github.com/kalda/kalda/internal/kafka/controller/liveness"
 	"github.com/kalda/kalda/internal/quorum"
 )
 

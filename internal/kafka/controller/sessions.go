@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/kafka/liveness"
+	"github.com/kalda/kalda/internal/kafka/controller/liveness"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/quorum"
 )

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/kafka/liveness"
+	"github.com/kalda/kalda/internal/kafka/controller/liveness"
 )
 
 func TestARefusedPortFencesUntilTheNextHeartbeat(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/montag"
 	"github.com/kalda/kalda/internal/kafka/partition"
-	"github.com/kalda/kalda/internal/kafka/peerlog"
+	"github.com/kalda/kalda/internal/kafka/replication/peerlog"
 	"github.com/kalda/kalda/internal/peer/request"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/tiering"
 	"github.com/kalda/kalda/internal/kafka/partition"
-	"github.com/kalda/kalda/internal/kafka/peerlog"
+	"github.com/kalda/kalda/internal/kafka/replication/peerlog"
 )
 
 // expire applies retention to a partition that is led in leaderEpoch. It only moves the log start. A later

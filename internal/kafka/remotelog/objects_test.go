@@ -15,7 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/tiering"
 	"github.com/kalda/kalda/internal/kafka/partition"
-	"github.com/kalda/kalda/internal/kafka/throttle"
+	"github.com/kalda/kalda/internal/kafka/replication/throttle"
 	"github.com/kalda/kalda/internal/objectstore"
 	"github.com/kalda/kalda/internal/objectstore/storetest"
 	"github.com/kalda/kalda/internal/peer/request"

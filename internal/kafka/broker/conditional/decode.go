@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/kafka/broker/serving"
-	"github.com/kalda/kalda/internal/kafka/wirecodec"
+	"github.com/kalda/kalda/internal/kafka/broker/wirecodec"
 )
 
 // maxEntries bounds the topics, partitions and tagged fields of a request together.

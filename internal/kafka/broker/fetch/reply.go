@@ -12,8 +12,8 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/montag"
 	"github.com/kalda/kalda/internal/kafka/broker/serving"
+	"github.com/kalda/kalda/internal/kafka/broker/wirecodec"
 	"github.com/kalda/kalda/internal/kafka/wire"
-	"github.com/kalda/kalda/internal/kafka/wirecodec"
 	"github.com/kalda/kalda/internal/obs/requests"
 )
 

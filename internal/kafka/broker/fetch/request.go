@@ -8,9 +8,9 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/kafka/broker/fetchsession"
 	"github.com/kalda/kalda/internal/kafka/broker/serving"
-	"github.com/kalda/kalda/internal/kafka/fetchsession"
-	"github.com/kalda/kalda/internal/kafka/wirecodec"
+	"github.com/kalda/kalda/internal/kafka/broker/wirecodec"
 )
 
 // Room for a request's partitions is allocated at once, from the size of its body. fetchPartitionBytes is the

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/kafka/fetchsession"
+	"github.com/kalda/kalda/internal/kafka/broker/fetchsession"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 

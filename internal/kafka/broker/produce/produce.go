@@ -16,10 +16,10 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/broker/serving"
+	"github.com/kalda/kalda/internal/kafka/broker/wirecodec"
+	"github.com/kalda/kalda/internal/kafka/coordinator/txnclient"
 	"github.com/kalda/kalda/internal/kafka/partition"
-	"github.com/kalda/kalda/internal/kafka/txnclient"
 	"github.com/kalda/kalda/internal/kafka/wire"
-	"github.com/kalda/kalda/internal/kafka/wirecodec"
 )
 
 // produce is one Produce request and its results. It is pooled. The connection's goroutine owns it until the

@@ -8,10 +8,10 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/broker/wirecodec"
+	"github.com/kalda/kalda/internal/kafka/coordinator/txnclient"
 	"github.com/kalda/kalda/internal/kafka/partition"
-	"github.com/kalda/kalda/internal/kafka/txnclient"
 	"github.com/kalda/kalda/internal/kafka/wire"
-	"github.com/kalda/kalda/internal/kafka/wirecodec"
 )
 
 // abortableSince is the first version of Produce whose clients know TRANSACTION_ABORTABLE. implicitAddSince

@@ -8,8 +8,8 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/nullable"
+	"github.com/kalda/kalda/internal/kafka/broker/wirecodec"
 	"github.com/kalda/kalda/internal/kafka/wire"
-	"github.com/kalda/kalda/internal/kafka/wirecodec"
 )
 
 // AdvertisedBroker is a broker's address as a response gives it to clients.

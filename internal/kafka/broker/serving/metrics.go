@@ -3,9 +3,9 @@ package serving
 import (
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/broker/sharepartition"
 	"github.com/kalda/kalda/internal/kafka/logdirs"
 	"github.com/kalda/kalda/internal/kafka/partition"
-	"github.com/kalda/kalda/internal/kafka/sharepartition"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/obs/requests"
 	"github.com/kalda/kalda/internal/obs/traffic"

@@ -10,14 +10,14 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
-	"github.com/kalda/kalda/internal/kafka/clientquota"
-	"github.com/kalda/kalda/internal/kafka/fetchsession"
-	"github.com/kalda/kalda/internal/kafka/hosting"
+	"github.com/kalda/kalda/internal/kafka/broker/clientquota"
+	"github.com/kalda/kalda/internal/kafka/broker/fetchsession"
+	"github.com/kalda/kalda/internal/kafka/broker/sharepartition"
+	"github.com/kalda/kalda/internal/kafka/coordinator/txnclient"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/kafka/remotelog"
-	"github.com/kalda/kalda/internal/kafka/sharepartition"
-	"github.com/kalda/kalda/internal/kafka/throttle"
-	"github.com/kalda/kalda/internal/kafka/txnclient"
+	"github.com/kalda/kalda/internal/kafka/replication/hosting"
+	"github.com/kalda/kalda/internal/kafka/replication/throttle"
 )
 
 // State is the part of a broker that requests are served from. The broker sets the fields before it serves.

@@ -11,9 +11,9 @@ import (
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/broker/serving"
-	"github.com/kalda/kalda/internal/kafka/sharepartition"
+	"github.com/kalda/kalda/internal/kafka/broker/sharepartition"
+	"github.com/kalda/kalda/internal/kafka/broker/wirecodec"
 	"github.com/kalda/kalda/internal/kafka/wire"
-	"github.com/kalda/kalda/internal/kafka/wirecodec"
 	"github.com/kalda/kalda/internal/obs/requests"
 )
 

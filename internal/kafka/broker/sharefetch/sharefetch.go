@@ -16,8 +16,8 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/broker/serving"
+	"github.com/kalda/kalda/internal/kafka/broker/sharepartition"
 	"github.com/kalda/kalda/internal/kafka/partition"
-	"github.com/kalda/kalda/internal/kafka/sharepartition"
 	"github.com/kalda/kalda/internal/kafka/waiting"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )

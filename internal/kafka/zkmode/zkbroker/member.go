@@ -22,7 +22,7 @@ import (
 	"github.com/kalda/kalda/internal/format/znode"
 	"github.com/kalda/kalda/internal/kafka/broker"
 	"github.com/kalda/kalda/internal/kafka/controller"
-	"github.com/kalda/kalda/internal/kafka/interbroker"
+	"github.com/kalda/kalda/internal/kafka/coordinator/interbroker"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/kafka/storage"
 	"github.com/kalda/kalda/internal/obs"
