@@ -1,5 +1,6 @@
-// Command kalda is Apache Kafka and its tools in one binary. The first word, or the name it was called by,
-// picks what it does: `kalda` and `kalda server` start a node, `kalda topics` is kafka-topics, and so on.
+// Command kalda is a Kafka node, a ZooKeeper server and their tools in one binary. The first word, or the
+// name it was called by, picks what it does: `kalda` and `kalda server` start a node, `kalda topics` is
+// kafka-topics, and so on.
 //
 // The setting below repeats that of go.mod, which `go install MODULE@VERSION` ignores.
 //

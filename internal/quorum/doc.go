@@ -1,6 +1,6 @@
-// Package quorum drives core/kraft. It owns the metadata log on disk, its snapshots, the quorum-state file,
-// the connections to the other voters, and the goroutine that runs them all. It delivers the log to a
-// Machine, which holds the replicated state.
+// Package quorum runs one replica of a KRaft quorum, by driving core/kraft. It owns the metadata log on disk,
+// its snapshots, the quorum-state file, the connections to the other voters, and the goroutine that runs them
+// all. It delivers the log to a Machine, which holds the replicated state.
 //
 // That goroutine works in rounds. A round takes all queued inputs, passes them to the core, carries out the
 // core's effects, and applies what has been committed. Engine implements a round, and Quorum adds the

@@ -1,5 +1,5 @@
-// Package transport is the seam between the servers and the network. Everything that listens or dials does
-// so through a Network, so that tests can run whole clusters on the in-memory network of package memnet.
+// Package transport is the interface between the servers and the network. Everything that listens or dials
+// does so through a Network, so that tests can run whole clusters on the in-memory network of package memnet.
 //
 // Users of a Network deal in net.Conn. They may use syscall.Conn for a fast path, but must work without it.
 package transport

@@ -1,5 +1,6 @@
-// Package reachcheck drives core/reach for a Kafka node or a ZooKeeper server. The check runs once after a
-// start, so a peer that fails later never makes a running server unready.
+// Package reachcheck asks whether the peers of a Kafka node or a ZooKeeper server can reach it, and so drives
+// core/reach. The check runs once after a start, so a peer that fails later never makes a running server
+// unready.
 package reachcheck
 
 import (

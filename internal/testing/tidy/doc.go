@@ -9,5 +9,6 @@
 //
 // The budgets are a ratchet: testdata/budgets.txt lists what was over when the rule came, with its measure
 // then. A new excess fails, a grown one fails, and one that shrank fails until the list says so (go test
-// ./internal/testing/tidy -update), so the list can only get shorter.
+// ./internal/testing/tidy -update), so the list can only get shorter. The same command writes
+// docs/dev/packages.md from the packages' comments.
 package tidy

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "shrink testdata/budgets.txt to what is still over")
+var update = flag.Bool("update", false, "shrink testdata/budgets.txt, and rewrite "+packagesPage)
 
 // rules are all there is to know; their names are the subtests'.
 var rules = []struct {
@@ -41,4 +41,5 @@ func TestTidy(t *testing.T) {
 		})
 	}
 	t.Run("Budgets", func(t *testing.T) { testBudgets(t, r) })
+	t.Run("PackagesPage", func(t *testing.T) { testPackagesPage(t, r) })
 }

@@ -1,5 +1,5 @@
-// Package apply is `kalda apply` and `kalda export`. It uses only Kafka's protocol, so it also works with
-// Apache's brokers.
+// Package apply is `kalda apply` and `kalda export`, which keep topics and users in files. It uses only
+// Kafka's protocol, so it also works with Apache's brokers.
 //
 // A run has these steps. Package manifest reads the files. observe.go asks one broker about the topics and
 // users that they name, and core/desired plans the changes. validate.go lets the cluster try them out.

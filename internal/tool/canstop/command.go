@@ -1,4 +1,5 @@
-// Package canstop is `kalda can-stop`. Package core/canstop makes its decision.
+// Package canstop is `kalda can-stop`, which says whether a cluster can do without a node. Package
+// core/canstop makes its decision.
 package canstop
 
 import (

@@ -1,4 +1,5 @@
-// Package clients is `kalda clients`. It prints what kafkaquery.AskTraffic returns.
+// Package clients is `kalda clients`, which shows the recent traffic of a cluster's clients. It prints what
+// kafkaquery.AskTraffic returns.
 package clients
 
 import (

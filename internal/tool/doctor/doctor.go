@@ -1,6 +1,6 @@
-// Package doctor implements `kalda doctor`. It checks a configuration and its data directories, and a running
-// cluster. It changes nothing unless Options.Repair or Options.AcceptLoss is set. Each finding says what is
-// wrong, where, and what to do about it.
+// Package doctor implements `kalda doctor`, which checks a configuration and its data directories, and a
+// running cluster. It changes nothing unless Options.Repair or Options.AcceptLoss is set. Each finding says
+// what is wrong, where, and what to do about it.
 //
 // Running servers are judged by core/health, as in the console and the metrics. The checks in this package
 // are those that need the files and the settings of this machine.

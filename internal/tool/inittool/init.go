@@ -1,5 +1,5 @@
-// Package inittool is `kalda init`. It writes the folder from which a secured cluster is deployed, and later
-// changes it. It contacts no node. The settings come from core/setup.
+// Package inittool is `kalda init`, which writes the folder from which a secured cluster is deployed, and
+// later changes it. It contacts no node. The settings come from core/setup.
 package inittool
 
 import (

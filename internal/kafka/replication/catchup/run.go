@@ -1,4 +1,5 @@
-// Package catchup ends the doubt of replicas that may lack records: see replica.Doubt.
+// Package catchup copies from other replicas what an elected replica may lack, before that replica leads. It
+// thereby ends the replica's doubt (replica.Doubt).
 //
 // An elected replica copies what it lacks from the others before it leads, as replica.Recovery decides. A
 // follower learns where its leader's log ends. In ZooKeeper mode, a replica that has stopped following
