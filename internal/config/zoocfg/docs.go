@@ -34,12 +34,15 @@ and defaults. The *supported* column says whether a key has an effect in this re
 
 A server logs a warning at startup if a key without effect is set to anything but its default.
 
-A key that the file does not set can be set with
-` + "`-Dzookeeper.<key>=<value>` in `SERVER_JVMFLAGS` or `JVMFLAGS`" + `. A few of these system properties have
-no ` + "`zookeeper.`" + ` prefix, such as ` + "`-Djute.maxbuffer`" + `. Kalda also reads those from the file,
-although Apache ZooKeeper does not. Flags that only configure the JVM are ignored.
-Apache ZooKeeper ignores the prefix "zookeeper." in the file, and flags for keys such as tickTime.
-Kalda applies both with a warning, unless the setting can widen access or weaken durability.
+You can also set a key with a flag in ` + "`SERVER_JVMFLAGS` or `JVMFLAGS`" + `:
+` + "`-Dzookeeper.<key>=<value>`" + `. The flag applies only if the file does not set that key.
+A few flags have no ` + "`zookeeper.` prefix, such as `-Djute.maxbuffer`" + `. Kalda reads those keys
+from the file too, although Apache ZooKeeper does not. Kalda ignores flags that only configure the JVM.
+
+Apache ZooKeeper ignores two ways of writing a setting: a key with the prefix ` + "`zookeeper.`" + ` in the
+file, and a flag for a key that it reads only from the file, such as ` + "`-Dzookeeper.tickTime`" + `.
+Kalda applies such a setting and logs a warning. If the setting could widen access or weaken durability,
+Kalda ignores it too.
 
 An unknown key causes a warning that suggests the nearest known name. An invalid value is an error that names
 the file, the line, the key, the value and the reason. If Apache ZooKeeper would start with that value, Kalda

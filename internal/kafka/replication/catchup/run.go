@@ -1,5 +1,5 @@
-// Package catchup copies from other replicas what an elected replica may lack, before that replica leads. It
-// thereby ends the replica's doubt (replica.Doubt).
+// Package catchup makes sure that a replica which may lack records has caught up, and so ends its doubt
+// (replica.Doubt).
 //
 // An elected replica copies what it lacks from the others before it leads, as replica.Recovery decides. A
 // follower learns where its leader's log ends. In ZooKeeper mode, a replica that has stopped following
