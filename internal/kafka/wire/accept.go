@@ -171,8 +171,9 @@ func (s *Server) SetConnectionLimits(c *Config) {
 func (s *Server) newConn(l *listener, nc net.Conn, table *Table) *Conn {
 	c := &Conn{
 		ID: s.nextID.Add(1), Listener: l.Name, Principal: principal.Anonymous(), srv: s, table: table, socket: nc,
-		wakeup: make(chan struct{}, 1), req: new(Request), priority: s.priorityOf(l, table),
+		req: new(Request), priority: s.priorityOf(l, table),
 	}
+	c.wakeup.init()
 	c.observer, _ = nc.(transport.ReplyObserver)
 	if interceptor, ok := nc.(transport.Interceptor); ok {
 		c.table = table.interceptedBy(interceptor)

@@ -139,12 +139,12 @@ func (c *Conn) waitForMemory(r *reservation, s share, n int) bool {
 	c.srv.limitedLog.Info("a request waits for memory that other requests and replies hold",
 		"client", obs.Clip(c.clientID), "remote", c.Remote, "bytes", n, "limit", b.shares[s].capacity)
 	c.waitsForMemory.Store(true)
-	c.blockedOnWakeup.Store(true)
-	b.acquire(r, s, n, c.srv.uptimeMs(time.Now())+slowReaderPenalty*c.lastSendDurationMs, c.wakeup)
+	c.wakeup.arm()
+	b.acquire(r, s, n, c.srv.uptimeMs(time.Now())+slowReaderPenalty*c.lastSendDurationMs, c.wakeup.ch)
 	for !b.isHeld(r) && !c.closing.Load() {
-		<-c.wakeup
+		c.wakeup.wait()
 	}
-	c.blockedOnWakeup.Store(false)
+	c.wakeup.disarm()
 	c.recordActivity() // The node caused this wait, so it does not count as the client's idle time.
 	c.waitsForMemory.Store(false)
 	if c.closing.Load() {

@@ -5,8 +5,6 @@ import (
 	"io"
 	"os"
 	"time"
-
-	"github.com/kalda/kalda/internal/clock"
 )
 
 // This file handles a request whose handler has returned without answering it.
@@ -96,11 +94,11 @@ func (c *Conn) waitForEvent(r *Request) {
 			return
 		}
 	}
-	c.blockedOnWakeup.Store(true)
+	c.wakeup.arm()
 	if r.state.Load() != requestAnswered && !c.resumeRequested.Load() && !c.closing.Load() {
-		<-c.wakeup
+		c.wakeup.wait()
 	}
-	c.blockedOnWakeup.Store(false)
+	c.wakeup.disarm()
 }
 
 // readWhileWaiting reads what the client sends while its last request is still waiting.
@@ -119,11 +117,11 @@ func (c *Conn) readWhileWaiting() {
 // another goroutine is running the function, reclaimResume waits for the function to return.
 func (c *Conn) reclaimResume() {
 	for !c.resumeOwner.CompareAndSwap(ownedByNone, ownedByConn) {
-		c.blockedOnWakeup.Store(true)
+		c.wakeup.arm()
 		if c.resumeOwner.Load() == ownedByOther {
-			<-c.wakeup
+			c.wakeup.wait()
 		}
-		c.blockedOnWakeup.Store(false)
+		c.wakeup.disarm()
 	}
 }
 
@@ -158,7 +156,7 @@ func (c *Conn) ResumeWith(value any) {
 			c.Wake()
 			return
 		}
-		c.signalWakeup()
+		c.wakeup.signal()
 	}
 }
 
@@ -168,7 +166,7 @@ func (c *Conn) interrupt() {
 	if c.readingWhileWaiting.Load() {
 		c.interruptRead()
 	}
-	c.signalWakeup()
+	c.wakeup.signal()
 }
 
 // wasInterrupted reports whether a read failed only because of interrupt, so that the connection can read
@@ -179,13 +177,6 @@ func (c *Conn) wasInterrupted(err error) bool {
 	}
 	_ = c.socket.SetReadDeadline(time.Time{})
 	return !c.readStopped.Load()
-}
-
-// signalWakeup wakes the connection's goroutine if it is blocked on the wakeup channel.
-func (c *Conn) signalWakeup() {
-	if c.blockedOnWakeup.Load() {
-		clock.Wake(c.wakeup)
-	}
 }
 
 // abandon gives up on r because the connection is closing. It runs a parked request's resume function one
@@ -200,11 +191,11 @@ func (c *Conn) abandon(r *Request) {
 		return
 	}
 	for r.state.Load() == requestReplying {
-		c.blockedOnWakeup.Store(true)
+		c.wakeup.arm()
 		if r.state.Load() == requestReplying {
-			<-c.wakeup
+			c.wakeup.wait()
 		}
-		c.blockedOnWakeup.Store(false)
+		c.wakeup.disarm()
 	}
 	r.replyDuringFlush.discard()
 }

@@ -31,10 +31,6 @@ import (
 //   - Throttled. The client has exceeded a quota, and throttled is set until the delay is over.
 //   - Closing. Any goroutine can set closing, through kill. That ends every read, write and wait above, after
 //     which the goroutine releases its memory and closes the socket.
-//
-// Outside a read or a write, the goroutine waits on the wakeup channel. It sets blockedOnWakeup first and
-// then checks its condition, whereas other goroutines change the condition first and then call signalWakeup.
-// With that order no wakeup is lost. A wakeup can be spurious, so every wait is a loop.
 type Conn struct {
 	ID                        int64
 	Listener                  string
@@ -92,6 +88,7 @@ type Conn struct {
 	closeReason        string      // if not empty, the connection closes and logs this reason
 
 	pipeline   pipeline
+	wakeup     wakeup
 	accounting accounting
 
 	onBehalfOf *onbehalf.Client // see Delegate
@@ -123,14 +120,12 @@ type Conn struct {
 	watchesNextRequest, nextRequestWaits bool
 
 	// Other goroutines use these to find out what the connection's goroutine is doing, and to wake it.
-	wakeup              chan struct{}
 	resumeOwner         atomic.Int32 // which goroutine may run the waiting request's resume function
 	readingWhileWaiting atomic.Bool  // the goroutine is in a read, although a request is waiting
 	awaitingReply       atomic.Bool  // it waits for an answer or for deferred replies
 	cannotDetectClose   atomic.Bool  // it waits without reading, so it would miss a close by the client
 	waitsForMemory      atomic.Bool
 	throttled           atomic.Bool // it waits out a quota's delay
-	blockedOnWakeup     atomic.Bool // it is, or is about to be, blocked on wakeup
 	readStopped         atomic.Bool // stopReading set a read deadline, so a timeout is final
 	resumeRequested     atomic.Bool // the waiting request's resume function should run
 	closing             atomic.Bool
@@ -161,7 +156,7 @@ func (c *Conn) kill() {
 		c.stopReading()
 		c.stopWriting()
 	}
-	c.signalWakeup()
+	c.wakeup.signal()
 }
 
 // resumeAfter calls Resume after d. It replaces any earlier call that is still scheduled.

@@ -91,7 +91,7 @@ func (r *Request) Defer(reply DeferredReply, deadline time.Time, retained int) {
 	c.SendReady()
 	c.awaitingReply.Store(false)
 	r.state.Store(requestAnswered)
-	c.signalWakeup()
+	c.wakeup.signal()
 }
 
 // HasDeferred reports whether deferred replies are outstanding. An ordinary answer would then block the
@@ -228,7 +228,7 @@ func (c *Conn) releaseSentReplies(buf *buffer) {
 	buf.free()
 	p.retainedBytes.Add(-int64(retained))
 	p.count.Add(-int32(len(p.writing)))
-	c.signalWakeup()
+	c.wakeup.signal()
 }
 
 // canServeNow reports whether the request in frame can be served now. A request of a Pipelined API waits only
@@ -255,14 +255,14 @@ func (c *Conn) waitForDeferredReplies(limit int32) {
 	}
 	c.trimReadBuffer()
 	c.awaitingReply.Store(true)
-	c.blockedOnWakeup.Store(true)
+	c.wakeup.arm()
 	for p.count.Load() > limit {
 		if c.closing.Load() {
 			c.SendReady()
 		}
-		<-c.wakeup
+		c.wakeup.wait()
 	}
-	c.blockedOnWakeup.Store(false)
+	c.wakeup.disarm()
 	c.awaitingReply.Store(false)
 }
 

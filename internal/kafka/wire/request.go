@@ -198,7 +198,7 @@ func (r *Request) finish() {
 	if unsent {
 		c.interrupt()
 	} else {
-		c.signalWakeup()
+		c.wakeup.signal()
 	}
 }
 

@@ -108,11 +108,11 @@ func (c *Conn) waitWhileMuted() bool {
 	defer c.throttled.Store(false)
 	timer := time.NewTimer(time.Until(c.srv.startTime.Add(time.Duration(until))))
 	defer timer.Stop()
-	c.blockedOnWakeup.Store(true) // before closing is read, so that kill cannot miss this wait
-	defer c.blockedOnWakeup.Store(false)
+	c.wakeup.arm() // before closing is read, so that kill cannot miss this wait
+	defer c.wakeup.disarm()
 	for !c.closing.Load() {
 		select {
-		case <-c.wakeup:
+		case <-c.wakeup.ch:
 		case <-timer.C:
 			c.recordActivity()
 			return true

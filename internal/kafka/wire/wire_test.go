@@ -629,7 +629,8 @@ func FuzzServeBufferedFrames(f *testing.F) {
 		nc, client := net.Pipe()
 		client.Close()
 		defer nc.Close()
-		c := &Conn{srv: s, socket: nc, maxFrame: s.cfg.MaxFrame, table: table, req: new(Request), wakeup: make(chan struct{}, 1)}
+		c := &Conn{srv: s, socket: nc, maxFrame: s.cfg.MaxFrame, table: table, req: new(Request)}
+		c.wakeup.init()
 		c.readBuffer, c.writePos = newBuffer(len(b)), len(b)
 		copy(c.readBuffer.b, b)
 		c.serveBufferedFrames()
