@@ -174,6 +174,7 @@ func (s *Server) newConn(l *listener, nc net.Conn, table *Table) *Conn {
 		req: new(Request), priority: s.priorityOf(l, table),
 	}
 	c.wakeup.init()
+	c.reader.init(s)
 	c.observer, _ = nc.(transport.ReplyObserver)
 	if interceptor, ok := nc.(transport.Interceptor); ok {
 		c.table = table.interceptedBy(interceptor)

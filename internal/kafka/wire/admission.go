@@ -21,7 +21,7 @@ const (
 	// default max.request.size.
 	largeFrameThreshold = 2 << 20
 	// maxFastUploadTime is the longest time that a frame may take to arrive and still count as fast. See
-	// recordUploadSpeed.
+	// reader.recordCompleteFrame.
 	maxFastUploadTime = time.Second
 	// maxShortReplyBytes is the size of the longest reply that needs no reservation: 64 KiB of records and their
 	// headers.
@@ -104,24 +104,31 @@ func (c *Conn) frameShare(prefix []byte, size int) share {
 		return largeFrames
 	case kind == produceTraffic && size <= maxSmallFrameBytes:
 		return smallProduceFrames
-	case kind == produceTraffic && size <= 2*c.largestFastFrame:
+	case kind == produceTraffic && size <= 2*c.reader.largestFastFrame:
 		return fastProduceFrames
 	}
 	return sharesOf[kind].frames
 }
 
-// recordUploadSpeed records whether a complete frame arrived quickly. wasPartial means that the frame took
-// more than one read. A stalled or slow upload cannot be recognized in advance, so a connection may use the
-// share fastProduceFrames only after it has sent a frame quickly, and no longer after a single slow frame.
-// Time that the frame spent waiting for memory does not count.
-func (c *Conn) recordUploadSpeed(size int, wasPartial bool) {
-	frame := &c.inboundFrame
-	if wasPartial && c.srv.uptimeMs(c.lastReadTime)-frame.startMs.Load()-frame.memoryWaitMs.Load() >
-		maxFastUploadTime.Milliseconds() {
-		c.largestFastFrame = 0
-	} else {
-		c.largestFastFrame = max(c.largestFastFrame, size)
+// reserveWholeFrame waits until the reader has reserved enough memory for the whole of the partial frame. It
+// returns false if the connection closed first.
+func (c *Conn) reserveWholeFrame() bool {
+	began := c.srv.uptimeMs(time.Now())
+	// Deferred replies depend on other nodes, and a connection must not wait for another node while it holds a
+	// queued share. So it waits for those replies first.
+	for !c.canServeNow(c.reader.buffered()[4:]) {
+		c.waitForOneDeferredReply()
+		if c.closing.Load() {
+			return false
+		}
 	}
+	s := c.frameShare(c.reader.buffered(), c.reader.partialFrameSize)
+	memory, bytes := c.reader.beginMemoryWait()
+	ok := c.waitForMemory(memory, s, bytes)
+	c.reader.endMemoryWait()
+	c.recordActivity()
+	c.reader.excusePause(began)
+	return ok
 }
 
 // waitForMemory reserves n bytes of a queued share (a share with a queue; see budget.go), and blocks the
@@ -280,7 +287,5 @@ func (c *Conn) releaseRequestMemory(answered bool) {
 	} else {
 		c.srv.budget.release(&c.decodeMemory)
 	}
-	if c.readMemory.share.isQueued() { // Such a read buffer holds only the request that was just served.
-		c.releaseReadBuffer()
-	}
+	c.reader.releaseIfQueuedShare()
 }

@@ -33,13 +33,13 @@ func (c *Conn) waitForAnswer(r *Request) bool {
 		if c.flushReplies() != nil {
 			c.closing.Store(true)
 		}
-		c.trimReadBuffer()
+		c.reader.trim()
 		r.state.CompareAndSwap(requestFlushing, requestPending)
 	}
 	c.awaitingReply.Store(true)
 	c.waitingRequest = r
 	for r.state.Load() != requestAnswered {
-		if c.watchesNextRequest && !c.nextRequestWaits && c.readPos < c.writePos {
+		if c.watchesNextRequest && !c.nextRequestWaits && !c.reader.isEmpty() {
 			c.nextRequestWaits = true
 			c.resumeRequested.Store(true)
 		}
@@ -80,7 +80,7 @@ func (c *Conn) runResume(r *Request) {
 // waits in a read if the read buffer is empty and the client can still send, and otherwise on the wakeup
 // channel.
 func (c *Conn) waitForEvent(r *Request) {
-	canRead := c.readPos == c.writePos && !c.readClosed
+	canRead := c.reader.isEmpty() && !c.readClosed
 	c.cannotDetectClose.Store(!canRead)
 	if canRead {
 		c.readingWhileWaiting.Store(true)

@@ -66,7 +66,7 @@ const (
 	// shares for frames hold whole requests that found no room in readAhead.
 	produceFrames      // Produce requests that belong to none of the more specific shares
 	smallProduceFrames // Produce up to maxSmallFrameBytes, which must not queue behind slow uploads of megabytes
-	fastProduceFrames  // Produce from a connection that sent a similar frame quickly; see recordUploadSpeed
+	fastProduceFrames  // Produce from a connection that sent a frame of a similar size quickly
 	fetchFrames        // Fetch and ShareFetch requests
 	otherFrames        // requests of all other APIs
 	largeFrames        // a client's requests of any API above largeFrameThreshold

@@ -53,22 +53,12 @@ type Conn struct {
 
 	// These belong to the connection's goroutine. Another goroutine that resumes or answers a waiting request
 	// also uses some of them, such as traffic, replyEstimate and rawIO.
-	readBuffer         *buffer     // see read_buffer.go
-	readPos, writePos  int         // readBuffer.b[readPos:writePos] has been read but not handled
-	partialFrameSize   int         // of the incomplete frame at readPos, including its size field; else 0
-	nextReadSize       int         // the size of the next read buffer
-	shortReads         int         // consecutive reads that would have fitted a quarter of nextReadSize
-	sawFrame           bool        // at least one complete frame has arrived
-	largestFastFrame   int         // the largest frame since the last slow one; see recordUploadSpeed
-	readMemory         reservation // for readBuffer
-	nextReadMemory     reservation // for the buffer that is about to replace readBuffer
 	decodeMemory       reservation // for the decoded body of the current request
 	lastSendDurationMs int64       // how long the last long reply took to send
 	req                *Request    // what the next frame is parsed into
 	traffic            trafficKind // of the current request
 	replyEstimate      int         // bytes to reserve before the current request is served or resumed
 	clientID           string      // of the last request, kept to avoid an allocation for each
-	lastReadTime       time.Time
 	lastRequestTime    time.Time   // when the last request arrived
 	parkTimer          *time.Timer // resumes a parked request at its deadline
 	sendBufferEnlarged bool
@@ -89,6 +79,7 @@ type Conn struct {
 
 	pipeline   pipeline
 	wakeup     wakeup
+	reader     reader
 	accounting accounting
 
 	onBehalfOf *onbehalf.Client // see Delegate
@@ -133,7 +124,6 @@ type Conn struct {
 
 	// The deadline checker (Server.enforceDeadlines) reads these.
 	lastActivityMs atomic.Int64 // uptimeMs when bytes were last read or written
-	inboundFrame   requestInTransit
 	outboundFrame  frameInTransit
 	outboundFiles  filesInTransit
 
@@ -230,7 +220,7 @@ func (c *Conn) cleanup() {
 		c.parkTimer.Stop()
 	}
 	c.releaseReplyBuffer()
-	c.releaseReadBuffer()
+	c.reader.release()
 	c.srv.budget.release(&c.decodeMemory)
 	if c.tls != nil {
 		c.closeTLS()
@@ -259,12 +249,15 @@ func (c *Conn) readMore() error {
 	if c.closing.Load() {
 		return io.EOF
 	}
-	if c.readPos < c.writePos {
-		if !c.ensureReadSpace() {
-			return io.EOF
+	if !c.reader.isEmpty() {
+		if !c.reader.tryMakeRoom() {
+			if !c.reserveWholeFrame() {
+				return io.EOF
+			}
+			c.reader.replaceBuffer()
 		}
-		c.inboundFrame.start(c.readMemory.share)
-		defer c.inboundFrame.stop()
+		c.reader.beginClientWait()
+		defer c.reader.endClientWait()
 	}
 	n, err := c.read()
 	if err != nil {
@@ -273,8 +266,7 @@ func (c *Conn) readMore() error {
 		}
 		return err
 	}
-	c.writePos += n
-	c.lastReadTime = time.Now()
-	c.lastActivityMs.Store(c.srv.uptimeMs(c.lastReadTime))
+	c.reader.recordRead(n)
+	c.lastActivityMs.Store(c.srv.uptimeMs(c.reader.lastReadTime))
 	return nil
 }

@@ -117,13 +117,13 @@ func (c *Conn) missedFrameDeadline(now int64, contended *contention) string {
 	// The wait for memory has a limit too. A request that waits is not being read, so the node cannot see
 	// whether its client has stopped sending. Without the limit, a queue of thousands of stalled requests would
 	// advance by only a few requests every requestStallTimeout.
-	if until := c.inboundFrame.memoryDeadlineMs.Load(); until != 0 && now > until {
+	if until := c.reader.transit.memoryDeadlineMs.Load(); until != 0 && now > until {
 		return fmt.Sprintf("no memory for its request became available within %v (see queued.max.request.bytes)", c.srv.cfg.SlowFrameTimeout)
 	}
 	switch limit := c.srv.cfg.SlowFrameTimeout; {
 	case c.idleTime(now) > limit && c.outboundFiles.anyRemoved():
 		return fmt.Sprintf("no progress on a reply from a deleted segment for %v", limit)
-	case contended[c.inboundFrame.share.Load()]:
+	case contended[c.reader.transit.share.Load()]:
 		return c.missedRequestDeadline(now)
 	case contended[c.outboundFrame.share.Load()] && c.idleTime(now) > limit:
 		// A reply gets more time than a request, because a write makes progress only after the client has read a
@@ -138,12 +138,12 @@ func (c *Conn) missedFrameDeadline(now int64, contended *contention) string {
 func (c *Conn) missedRequestDeadline(now int64) string {
 	// While the node waited for memory and did not read, the client's TCP stack may have lengthened its
 	// retransmission interval. The client may therefore need about as long as that wait to send again.
-	waited := time.Duration(c.inboundFrame.memoryWaitMs.Load()) * time.Millisecond
-	age := time.Duration(now-c.inboundFrame.startMs.Load())*time.Millisecond - waited
+	waited := time.Duration(c.reader.transit.memoryWaitMs.Load()) * time.Millisecond
+	age := time.Duration(now-c.reader.transit.startMs.Load())*time.Millisecond - waited
 	switch slow := c.srv.cfg.SlowFrameTimeout; {
 	case c.idleTime(now) > requestStallTimeout+min(waited, slow):
 		return fmt.Sprintf("no progress on a partial request for %v while other connections wait for its memory", requestStallTimeout)
-	case age > slow && float64(c.inboundFrame.receivedBytes.Load()) < age.Seconds()*minRequestRate:
+	case age > slow && float64(c.reader.transit.receivedBytes.Load()) < age.Seconds()*minRequestRate:
 		return fmt.Sprintf("a request arrives at less than %d KiB/s while other connections wait for its memory", minRequestRate>>10)
 	}
 	return ""

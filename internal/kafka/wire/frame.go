@@ -14,13 +14,12 @@ import (
 // serveBufferedFrames serves every complete request in the read buffer. If it returns false, the caller sends
 // the replies so far and closes the connection.
 func (c *Conn) serveBufferedFrames() bool {
-	frameJustBegan := c.partialFrameSize == 0
+	frameJustBegan := c.reader.partialFrameSize == 0
 	c.separatedReplies = 0
-	for ; c.readBuffer != nil; frameJustBegan = true {
-		b := c.readBuffer.b[c.readPos:c.writePos]
-		c.partialFrameSize = 0
+	for ; c.reader.hasBuffer(); frameJustBegan = true {
+		b := c.reader.buffered()
 		if len(b) < 4 {
-			c.recordPartialFrame(len(b), true)
+			c.reader.recordPartialFrame(0, true)
 			return true
 		}
 		size := int32(binary.BigEndian.Uint32(b))
@@ -28,11 +27,10 @@ func (c *Conn) serveBufferedFrames() bool {
 			return c.rejectFrameSize(size, b)
 		}
 		if len(b)-4 < int(size) {
-			c.partialFrameSize = int(size) + 4
-			c.recordPartialFrame(len(b), frameJustBegan)
+			c.reader.recordPartialFrame(int(size)+4, frameJustBegan)
 			return true
 		}
-		c.recordUploadSpeed(int(size)+4, !frameJustBegan)
+		c.reader.recordCompleteFrame(int(size)+4, !frameJustBegan)
 		if !c.canServeNow(b[4 : 4+size]) {
 			c.waitForOneDeferredReply()
 			if c.closing.Load() {
@@ -40,8 +38,7 @@ func (c *Conn) serveBufferedFrames() bool {
 			}
 			continue
 		}
-		c.readPos += int(size) + 4
-		c.sawFrame = true
+		c.reader.consumeFrame(int(size) + 4)
 		ok := c.serveFrame(b[4 : 4+size])
 		c.releaseRequestMemory(true)
 		if !ok || c.closing.Load() || !c.waitWhileMuted() || c.mustFlush() && c.flushReplies() != nil {
@@ -73,19 +70,6 @@ func (c *Conn) MaySeparateReply() bool {
 func (c *Conn) mustFlush() bool {
 	return c.replyMemory.state == held || c.copyMemory.state == held ||
 		len(c.out.B) >= maxShortReplyBytes/2 || len(c.out.files) >= 64
-}
-
-// recordPartialFrame tells the deadline checker that n bytes of an incomplete frame have arrived. isNew means
-// that the frame has just begun.
-func (c *Conn) recordPartialFrame(n int, isNew bool) {
-	if n == 0 {
-		return
-	}
-	if isNew {
-		c.inboundFrame.startMs.Store(c.srv.uptimeMs(time.Now()))
-		c.inboundFrame.memoryWaitMs.Store(0)
-	}
-	c.inboundFrame.receivedBytes.Store(int64(n))
 }
 
 // rejectFrame marks the connection to be closed because of an invalid frame. It always returns false, for the
@@ -131,7 +115,7 @@ func (c *Conn) serveFrame(frame []byte) bool {
 	if !c.reserveReply() {
 		return false
 	}
-	r.Received, r.Size = c.lastReadTime, len(frame)
+	r.Received, r.Size = c.reader.lastReadTime, len(frame)
 	c.countRequest(r)
 	r.resume = nil
 	r.state.Store(requestPending)
@@ -214,7 +198,7 @@ func (c *Conn) parseHeader(r *Request, b []byte) string {
 func (c *Conn) replyUnsupportedApiVersions(r *Request) {
 	supported := c.table.apis[keyApiVersions].versionRange()
 	r.Version = 0
-	r.Received = c.lastReadTime
+	r.Received = c.reader.lastReadTime
 	r.resume = nil
 	r.state.Store(requestPending)
 	c.srv.cfg.Metrics.Requests[keyApiVersions].Code(kerr.UnsupportedVersion).Inc()

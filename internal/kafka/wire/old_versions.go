@@ -56,8 +56,8 @@ type observedAPIs struct {
 
 // admitOldVersion reports whether a request of an old version is served. If not, the connection closes.
 func (c *Conn) admitOldVersion(r *Request) bool {
-	if c.observed == nil || c.lastReadTime.Sub(c.observed.since) >= observeInterval {
-		c.observed = &observedAPIs{since: c.lastReadTime}
+	if c.observed == nil || c.reader.lastReadTime.Sub(c.observed.since) >= observeInterval {
+		c.observed = &observedAPIs{since: c.reader.lastReadTime}
 	}
 	if !c.observed.keys[r.Key] {
 		c.observed.keys[r.Key] = true

@@ -253,7 +253,7 @@ func (c *Conn) waitForDeferredReplies(limit int32) {
 	if p.count.Load() <= limit {
 		return
 	}
-	c.trimReadBuffer()
+	c.reader.trim()
 	c.awaitingReply.Store(true)
 	c.wakeup.arm()
 	for p.count.Load() > limit {

@@ -68,7 +68,7 @@ func (c *Conn) saslAllowsRequest(r *Request) bool {
 	switch {
 	case r.Key == keySaslHandshake, r.Key == keySaslAuthenticate && s.state == awaitAuthenticate:
 		return true
-	case s.state == authenticated && (s.expires.IsZero() || !c.lastReadTime.After(s.expires)):
+	case s.state == authenticated && (s.expires.IsZero() || !c.reader.lastReadTime.After(s.expires)):
 		return true
 	case s.state == authenticated:
 		c.security.Metrics.Expired.Inc()
@@ -101,7 +101,7 @@ func replyIllegalState(r *Request) {
 	if produce, ok := req.(*kmsg.ProduceRequest); ok && produce.Acks == 0 {
 		return
 	}
-	r.Received, r.resume = r.Conn.lastReadTime, nil
+	r.Received, r.resume = r.Conn.reader.lastReadTime, nil
 	r.state.Store(requestPending)
 	resp, trace := ErrorResponse(req, kerr.IllegalSaslState), r.Trace()
 	trace.Response(resp)
@@ -136,8 +136,8 @@ func serveSaslHandshake(r *Request) {
 		c.beginExchange(req, resp)
 	case s.state != authenticated:
 		c.failSASL(errors.New("unexpected SaslHandshake request during authentication"))
-	case !s.expires.IsZero() && c.lastReadTime.Sub(s.reauthBegan) >= minReauthInterval:
-		s.reauthBegan, c.maxFrame = c.lastReadTime, min(c.maxFrame, c.security.MaxFrameBeforeAuth)
+	case !s.expires.IsZero() && c.reader.lastReadTime.Sub(s.reauthBegan) >= minReauthInterval:
+		s.reauthBegan, c.maxFrame = c.reader.lastReadTime, min(c.maxFrame, c.security.MaxFrameBeforeAuth)
 		c.authDeadline.Store(c.srv.uptimeMs(time.Now().Add(c.security.AuthTimeout)))
 		c.beginExchange(req, resp)
 	}

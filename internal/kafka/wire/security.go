@@ -111,7 +111,7 @@ func (c *Conn) closeIfAuthTimedOut(now int64) {
 // rejectFrameSize rejects a frame whose size is out of range. b begins with the frame.
 func (c *Conn) rejectFrameSize(size int32, b []byte) bool {
 	switch {
-	case c.tls == nil && !c.sawFrame && tlsinfo.LooksLikeTLS(b):
+	case c.tls == nil && !c.reader.sawFrame && tlsinfo.LooksLikeTLS(b):
 		_ = c.writeToNetConn([]byte(tlsinfo.MismatchAlert))
 		return c.rejectFrame("the client uses TLS, and this listener does not; check its security.protocol")
 	case size <= c.maxFrame:

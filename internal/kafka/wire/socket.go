@@ -9,20 +9,20 @@ import (
 // This file has the I/O that works on any net.Conn. A connection with a file descriptor (Conn.raw) takes the
 // faster paths in socket_unix.go and socket_linux.go instead.
 
-// read waits for bytes and reads them into the slice that readSpace returns.
+// read waits for bytes and reads them into the slice that reader.space returns.
 func (c *Conn) read() (int, error) {
 	if c.raw != nil {
 		return c.readRaw()
 	}
-	if c.readPos == c.writePos {
+	if c.reader.isEmpty() {
 		// Read keeps its buffer while it blocks, so an idle connection switches to the smallest one.
-		c.releaseReadBuffer()
+		c.reader.release()
 	}
 	stream := c.socket
 	if c.tls != nil {
 		stream = c.tls.conn
 	}
-	n, err := stream.Read(c.readSpace())
+	n, err := stream.Read(c.reader.space())
 	if n > 0 {
 		return n, nil
 	}

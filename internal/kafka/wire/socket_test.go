@@ -78,10 +78,12 @@ func TestEveryKindOfReplyOnEveryNetwork(t *testing.T) {
 
 func TestTrimmedReadBufferHasRoomToRead(t *testing.T) {
 	for buffered, want := range map[int]int{1: smallBufferBytes, smallBufferBytes: 2 * smallBufferBytes, largeBufferBytes / 2: largeBufferBytes} {
-		c := &Conn{srv: new(Server), readBuffer: newBuffer(largeBufferBytes), writePos: buffered}
-		c.srv.budget.forceAcquire(&c.readMemory, readAhead, largeBufferBytes)
-		if c.trimReadBuffer(); len(c.readSpace()) == 0 || c.writePos != buffered || c.srv.MemoryUsed() != int64(want) {
-			t.Errorf("%d bytes: %d are kept in %d, want %d", buffered, c.writePos, c.srv.MemoryUsed(), want)
+		r := &reader{srv: new(Server), buffer: newBuffer(largeBufferBytes), end: buffered}
+		r.srv.budget.forceAcquire(&r.memory, readAhead, largeBufferBytes)
+		r.trim()
+		if space := len(r.space()); space == 0 || r.end != buffered || r.srv.MemoryUsed() != int64(want) {
+			t.Errorf("trim() kept %d bytes in %d, with room for %d more; want %d in %d, with some room",
+				r.end, r.srv.MemoryUsed(), space, buffered, want)
 		}
 	}
 }

@@ -47,7 +47,7 @@ func (c *Conn) initIO() error {
 	return nil
 }
 
-// readRaw reads the bytes that have arrived into readSpace. If there are none, it waits for them, and holds a
+// readRaw reads the bytes that have arrived into reader.space. If there are none, it waits for them, and holds a
 // buffer meanwhile only if that contains a partial frame.
 func (c *Conn) readRaw() (int, error) {
 	c.rawIO.bytesRead, c.rawIO.err = 0, nil
@@ -61,18 +61,18 @@ func (c *Conn) readRaw() (int, error) {
 // readable.
 func (c *Conn) onReadable(fd uintptr) bool {
 	for {
-		b := c.readSpace()
+		b := c.reader.space()
 		n, err := c.readAvailable(int(fd), b)
 		switch {
 		case n > 0:
-			c.adaptReadSize(n, len(b))
+			c.reader.adaptSize(n, len(b))
 			c.rawIO.bytesRead = n
 			return true
 		case n == 0:
 			c.rawIO.err = io.EOF
 			return true
 		case errors.Is(err, syscall.EAGAIN):
-			c.trimReadBuffer()
+			c.reader.trim()
 			return false
 		case !errors.Is(err, syscall.EINTR):
 			c.rawIO.err = err

@@ -103,7 +103,7 @@ func (c *Conn) waitWhileMuted() bool {
 		return false
 	}
 	c.accounting.flush()
-	c.trimReadBuffer()
+	c.reader.trim()
 	c.throttled.Store(true)
 	defer c.throttled.Store(false)
 	timer := time.NewTimer(time.Until(c.srv.startTime.Add(time.Duration(until))))

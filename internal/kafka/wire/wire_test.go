@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
-	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -631,11 +630,14 @@ func FuzzServeBufferedFrames(f *testing.F) {
 		defer nc.Close()
 		c := &Conn{srv: s, socket: nc, maxFrame: s.cfg.MaxFrame, table: table, req: new(Request)}
 		c.wakeup.init()
-		c.readBuffer, c.writePos = newBuffer(len(b)), len(b)
-		copy(c.readBuffer.b, b)
+		c.reader.init(s)
+		r := &c.reader
+		r.buffer, r.end = newBuffer(len(b)), len(b)
+		copy(r.buffer.b, b)
 		c.serveBufferedFrames()
-		if c.readPos > c.writePos || c.partialFrameSize < 0 {
-			t.Fatal(fmt.Sprint(c.readPos, c.writePos, c.partialFrameSize))
+		if r.start > r.end || r.partialFrameSize < 0 {
+			t.Fatalf("serveBufferedFrames() left start %d, end %d and a partial frame of %d bytes; want start <= end and no negative size",
+				r.start, r.end, r.partialFrameSize)
 		}
 	})
 }
