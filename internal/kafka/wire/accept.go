@@ -175,6 +175,7 @@ func (s *Server) newConn(l *listener, nc net.Conn, table *Table) *Conn {
 	}
 	c.wakeup.init()
 	c.reader.init(s)
+	c.replier.init(&s.budget)
 	c.observer, _ = nc.(transport.ReplyObserver)
 	if interceptor, ok := nc.(transport.Interceptor); ok {
 		c.table = table.interceptedBy(interceptor)

@@ -23,7 +23,7 @@ func (c *Conn) countRequest(r *Request) {
 		return
 	}
 	switch {
-	case c.traffic == nodeTraffic:
+	case c.replier.traffic == nodeTraffic:
 		a.isNode = true
 		a.meter.Exclude()
 	case a.meter == nil:

@@ -147,7 +147,8 @@ func (c *Conn) waitForMemory(r *reservation, s share, n int) bool {
 		"client", obs.Clip(c.clientID), "remote", c.Remote, "bytes", n, "limit", b.shares[s].capacity)
 	c.waitsForMemory.Store(true)
 	c.wakeup.arm()
-	b.acquire(r, s, n, c.srv.uptimeMs(time.Now())+slowReaderPenalty*c.lastSendDurationMs, c.wakeup.ch)
+	rank := c.srv.uptimeMs(time.Now()) + slowReaderPenalty*c.replier.lastLongSendMs
+	b.acquire(r, s, n, rank, c.wakeup.ch)
 	for !b.isHeld(r) && !c.closing.Load() {
 		c.wakeup.wait()
 	}
@@ -169,7 +170,7 @@ func (c *Conn) estimateReply(r *Request) int {
 	switch {
 	case c.table.isController:
 	case isFetch(r.Key): // In a fetch session the request is short, so the last reply predicts better.
-		n = max(fetchReplyFactor*len(r.Body), c.lastFetchReplySize)
+		n = max(fetchReplyFactor*len(r.Body), c.replier.lastFetchSize)
 	case isListing(r.Key):
 		n = int(c.srv.recentReplySize(r).Load())
 	}
@@ -207,7 +208,7 @@ func namesTopics(r *Request) bool {
 // listing rises at once, and falls by an eighth of the difference with each shorter reply.
 func (c *Conn) learnReplySize(r *Request, n int) {
 	if isFetch(r.Key) {
-		c.lastFetchReplySize, c.refusedRecordBytes = max(n, c.refusedRecordBytes), 0
+		c.replier.learnFetchSize(n)
 		return
 	}
 	recent := c.srv.recentReplySize(r)
@@ -221,14 +222,7 @@ func (c *Conn) learnReplySize(r *Request, n int) {
 // reserveReply waits for the memory of the current request's reply. It returns false if the connection closed
 // first.
 func (c *Conn) reserveReply() bool {
-	return c.replyEstimate == 0 || c.waitForMemory(&c.replyMemory, sharesOf[c.traffic].replies, c.replyEstimate)
-}
-
-// tryReserveReply is like reserveReply, but returns false instead of waiting. It is for goroutines other than
-// the connection's, which must not block.
-func (c *Conn) tryReserveReply() bool {
-	return c.replyEstimate == 0 ||
-		c.srv.budget.tryAcquire(&c.replyMemory, sharesOf[c.traffic].replies, c.replyEstimate)
+	return !c.replier.needsReservation() || c.waitForMemory(c.replier.wantedReservation())
 }
 
 // MaxFetchBytes returns how many bytes of records a fetch that asks for limit may return. It lowers the limit
@@ -236,7 +230,7 @@ func (c *Conn) tryReserveReply() bool {
 // holds its reservation for seconds instead of minutes, so the connections that wait for the share are served
 // sooner.
 func (r *Request) MaxFetchBytes(limit int) int {
-	if c := r.Conn; c.replyEstimate > 0 && c.srv.budget.usageExceedsFraction(sharesOf[c.traffic].replies, 2) {
+	if r.Conn.replier.isContended() {
 		return min(limit, contendedFetchBytes)
 	}
 	return limit
@@ -245,29 +239,12 @@ func (r *Request) MaxFetchBytes(limit int) int {
 // MaxCopiedBytes returns how many bytes of records a reply may hold if the records cannot be sent from a
 // file. The limit is chosen so that ReplyWriter.Grow finds room in the share for copied records (clientCopies
 // or nodeCopies). The limit is at least 64 KiB, even if slow clients hold all of that share.
-func (c *Conn) MaxCopiedBytes() int {
-	const least, most = 64 << 10, 4 << 20
-	s := &c.srv.budget.shares[sharesOf[c.traffic].copies]
-	return int(min(max((s.capacity-s.used.Load())/3, least), most))
-}
+func (c *Conn) MaxCopiedBytes() int { return c.replier.maxCopiedBytes() }
 
 // ReserveRecords reports whether the reply to the current fetch may hold n bytes of records that cannot be
 // sent from a file. If not, the reply must leave them out, and the connection's next fetch queues for that
 // much memory. Otherwise each consumer could hold one whole batch beyond MaxCopiedBytes.
-func (c *Conn) ReserveRecords(n int) bool {
-	// Twice the estimate is allowed, so that a fetch which has queued is not refused for a few more bytes.
-	if n <= c.MaxCopiedBytes() || n <= 2*c.replyEstimate {
-		return true
-	}
-	var grant reservation
-	if !c.srv.budget.tryAcquire(&grant, sharesOf[c.traffic].replies, n) {
-		c.refusedRecordBytes = n
-		return false
-	}
-	c.srv.budget.release(&c.replyMemory)
-	c.replyMemory, c.replyEstimate = grant, n
-	return true
-}
+func (c *Conn) ReserveRecords(n int) bool { return c.replier.reserveRecords(n) }
 
 // reserveDecoding waits for the memory to decode a body. It returns false if the connection closed first.
 func (c *Conn) reserveDecoding(bodyBytes int) bool {
@@ -275,7 +252,7 @@ func (c *Conn) reserveDecoding(bodyBytes int) bool {
 		return true
 	}
 	c.srv.budget.release(&c.decodeMemory)
-	return c.waitForMemory(&c.decodeMemory, sharesOf[c.traffic].decoding, bodyBytes*decodeFactor)
+	return c.waitForMemory(&c.decodeMemory, sharesOf[c.replier.traffic].decoding, bodyBytes*decodeFactor)
 }
 
 // releaseRequestMemory releases the memory in queued shares that a request needed until its handler returned.

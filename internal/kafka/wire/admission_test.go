@@ -143,7 +143,7 @@ func (f *fixture) firstInQueue(s share) *Conn {
 	state.mu.Lock()
 	defer state.mu.Unlock()
 	for c := range f.conns {
-		if state.queue[0].reservation == &c.replyMemory {
+		if state.queue[0].reservation == &c.replier.memory {
 			return c
 		}
 	}
@@ -342,17 +342,22 @@ func TestReserveRecords_ARefusedConsumerQueuesWithItsNextFetch(t *testing.T) {
 	const batchBytes = 1 << 20 // The share for replies has room for one.
 	srv := new(Server)
 	srv.budget.init(testBudget)
-	first, second := &Conn{srv: srv, traffic: fetchTraffic}, &Conn{srv: srv, traffic: fetchTraffic}
-	if !first.ReserveRecords(batchBytes) || second.ReserveRecords(batchBytes) || !second.ReserveRecords(1000) {
-		t.Fatal("want one large batch and any small one to be admitted")
+	first, second := &Conn{srv: srv}, &Conn{srv: srv}
+	for _, c := range []*Conn{first, second} {
+		c.replier.init(&srv.budget)
+		c.replier.expect(fetchTraffic, 0)
+	}
+	got := [3]bool{first.ReserveRecords(batchBytes), second.ReserveRecords(batchBytes), second.ReserveRecords(1000)}
+	if want := [3]bool{true, false, true}; got != want {
+		t.Fatalf("ReserveRecords() of two large batches and a small one = %v; want %v", got, want)
 	}
 	second.learnReplySize(&Request{Key: int16(kmsg.Fetch)}, 100)
-	second.replyEstimate = second.lastFetchReplySize
-	if second.tryReserveReply() {
-		t.Fatal("the next fetch does not wait")
+	second.replier.expect(fetchTraffic, second.replier.lastFetchSize)
+	if second.replier.tryReserve() {
+		t.Fatal("tryReserve() for the next fetch = true; want false while the first batch is held")
 	}
-	first.releaseReplyBuffer()
-	if !second.tryReserveReply() || !second.ReserveRecords(batchBytes) {
-		t.Error("the next fetch is refused again")
+	first.replier.release()
+	if !second.replier.tryReserve() || !second.ReserveRecords(batchBytes) {
+		t.Error("tryReserve() or ReserveRecords() = false; want true after the first batch was released")
 	}
 }

@@ -27,8 +27,8 @@ const (
 // waitForAnswer sends the earlier replies and then waits until r is answered. It returns false if the
 // connection closed.
 func (c *Conn) waitForAnswer(r *Request) bool {
-	// If the swap fails, another goroutine has begun to append the answer to c.out, so c.out must not be flushed
-	// now.
+	// If the swap fails, another goroutine has begun to append the answer to the replier, which must not be
+	// flushed now.
 	if r.state.CompareAndSwap(requestPending, requestFlushing) {
 		if c.flushReplies() != nil {
 			c.closing.Store(true)
@@ -61,8 +61,7 @@ func (c *Conn) waitForAnswer(r *Request) bool {
 		c.parkTimer.Stop()
 	}
 	if len(r.replyDuringFlush.B) > 0 {
-		c.ensureReplyBuffer()
-		c.out.moveFrom(&r.replyDuringFlush)
+		c.replier.writer().moveFrom(&r.replyDuringFlush)
 	}
 	return !c.closing.Load()
 }
@@ -71,8 +70,8 @@ func (c *Conn) waitForAnswer(r *Request) bool {
 // caller has reserved that memory, and has the right to run the function (see Conn.resumeOwner).
 func (c *Conn) runResume(r *Request) {
 	r.resume(r)
-	if c.replyEstimate > 0 && r.state.Load() == requestPending {
-		c.srv.budget.release(&c.replyMemory)
+	if c.replier.needsReservation() && r.state.Load() == requestPending {
+		c.replier.cancelReservation()
 	}
 }
 
@@ -144,7 +143,7 @@ func (c *Conn) ResumeWith(value any) {
 		c.resumeRequested.Store(false)
 		lacksMemory := false
 		if r := c.waitingRequest; r.resume != nil && r.state.Load() == requestPending {
-			lacksMemory = !c.tryReserveReply()
+			lacksMemory = !c.replier.tryReserve()
 			if !lacksMemory {
 				c.resumeValue = value
 				c.runResume(r)
@@ -200,22 +199,13 @@ func (c *Conn) abandon(r *Request) {
 	r.replyDuringFlush.discard()
 }
 
-// trySendFromCaller writes a short reply in c.out on the goroutine that produced it, without blocking. It
-// returns false if something is left for the connection's goroutine to write.
+// trySendFromCaller writes a short reply on the goroutine that produced it, without blocking. It returns
+// false if something is left for the connection's goroutine to write.
 func (c *Conn) trySendFromCaller() bool {
-	o := &c.out
-	size := len(o.B) + len(o.borrowed)
-	if len(o.files) > 0 || size > maxShortReplyBytes || c.HasDeferred() {
+	if !c.replier.fitsOneWrite() || c.HasDeferred() {
 		return false
 	}
-	n := c.tryWrite(o.B[:o.borrowedAt], o.borrowed, o.B[o.borrowedAt:])
+	n := c.tryWrite(c.replier.out.pieces())
 	c.countReplyBytes(n)
-	if n < size {
-		o.copyBorrowed()
-		o.B = append(o.B[:0], o.B[n:]...)
-		return false
-	}
-	o.timer.SentAtOnce()
-	c.releaseReplyBuffer()
-	return true
+	return c.replier.dropWritten(n)
 }

@@ -59,7 +59,7 @@ const (
 	// Optional shares only make a connection faster. They have no queue: a caller that is refused continues
 	// without the memory.
 	readAhead    // read buffers above the smallest size
-	clientCopies // records copied into replies, and large copy buffers (see Conn.pieceSize)
+	clientCopies // records copied into replies, and large copy buffers (see replier.pieceSize)
 	nodeCopies   // like clientCopies, for requests from other nodes
 
 	// Queued shares are needed to make progress, so a caller that is refused waits in the share's queue. The

@@ -54,10 +54,7 @@ type Conn struct {
 	// These belong to the connection's goroutine. Another goroutine that resumes or answers a waiting request
 	// also uses some of them, such as traffic, replyEstimate and rawIO.
 	decodeMemory       reservation // for the decoded body of the current request
-	lastSendDurationMs int64       // how long the last long reply took to send
 	req                *Request    // what the next frame is parsed into
-	traffic            trafficKind // of the current request
-	replyEstimate      int         // bytes to reserve before the current request is served or resumed
 	clientID           string      // of the last request, kept to avoid an allocation for each
 	lastRequestTime    time.Time   // when the last request arrived
 	parkTimer          *time.Timer // resumes a parked request at its deadline
@@ -66,20 +63,13 @@ type Conn struct {
 
 	// These belong to the goroutine that is answering the current request, and at all other times to the
 	// connection's goroutine.
-	out                ReplyWriter // the replies that have not been written yet
-	replyBuffer        *buffer     // the pooled buffer in which out.B began; nil while out is empty
-	replySizeHint      int         // the size of the next reply buffer
-	replyMemory        reservation // for out
-	copyMemory         reservation // for records copied into out; see ReplyWriter.Grow
-	pieceMemory        reservation // for a buffer that copies a file or encrypts; see pieceSize
-	lastFetchReplySize int         // the memory that the last fetch's reply required
-	refusedRecordBytes int         // what ReserveRecords has refused the current fetch
-	nextThrottleLog    time.Time   // Mute logs nothing before this time
-	closeReason        string      // if not empty, the connection closes and logs this reason
+	nextThrottleLog time.Time // Mute logs nothing before this time
+	closeReason     string    // if not empty, the connection closes and logs this reason
 
 	pipeline   pipeline
 	wakeup     wakeup
 	reader     reader
+	replier    replier
 	accounting accounting
 
 	onBehalfOf *onbehalf.Client // see Delegate
@@ -124,12 +114,10 @@ type Conn struct {
 
 	// The deadline checker (Server.enforceDeadlines) reads these.
 	lastActivityMs atomic.Int64 // uptimeMs when bytes were last read or written
-	outboundFrame  frameInTransit
 	outboundFiles  filesInTransit
 
 	// separatedReplies counts the requests from the latest read whose handlers asked to send their reply in a
 	// later write than the earlier replies. See MaySeparateReply.
-	separatedReplies int
 }
 
 // Table returns the APIs that this connection's listener serves.
@@ -219,7 +207,7 @@ func (c *Conn) cleanup() {
 	if c.parkTimer != nil {
 		c.parkTimer.Stop()
 	}
-	c.releaseReplyBuffer()
+	c.replier.release()
 	c.reader.release()
 	c.srv.budget.release(&c.decodeMemory)
 	if c.tls != nil {

@@ -125,7 +125,7 @@ func (c *Conn) missedFrameDeadline(now int64, contended *contention) string {
 		return fmt.Sprintf("no progress on a reply from a deleted segment for %v", limit)
 	case contended[c.reader.transit.share.Load()]:
 		return c.missedRequestDeadline(now)
-	case contended[c.outboundFrame.share.Load()] && c.idleTime(now) > limit:
+	case contended[c.replier.transit.share.Load()] && c.idleTime(now) > limit:
 		// A reply gets more time than a request, because a write makes progress only after the client has read a
 		// large part of the socket's buffer. Any progress thus means many bytes, so no minimum rate is needed.
 		return fmt.Sprintf("no progress on a reply for %v while other connections wait for its memory", limit)

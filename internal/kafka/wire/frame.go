@@ -15,7 +15,7 @@ import (
 // the replies so far and closes the connection.
 func (c *Conn) serveBufferedFrames() bool {
 	frameJustBegan := c.reader.partialFrameSize == 0
-	c.separatedReplies = 0
+	c.replier.resetSeparated()
 	for ; c.reader.hasBuffer(); frameJustBegan = true {
 		b := c.reader.buffered()
 		if len(b) < 4 {
@@ -41,36 +41,21 @@ func (c *Conn) serveBufferedFrames() bool {
 		c.reader.consumeFrame(int(size) + 4)
 		ok := c.serveFrame(b[4 : 4+size])
 		c.releaseRequestMemory(true)
-		if !ok || c.closing.Load() || !c.waitWhileMuted() || c.mustFlush() && c.flushReplies() != nil {
+		if !ok || c.closing.Load() || !c.waitWhileMuted() {
+			return false
+		}
+		if c.replier.mustFlush() && c.flushReplies() != nil {
 			return false
 		}
 	}
 	return true
 }
 
-// maxSeparatedReplies limits how many of the requests from one read may delay their replies, because the
-// delays add up. See MaySeparateReply.
-const maxSeparatedReplies = 4
-
 // MaySeparateReply reports whether the handler may delay the current reply briefly, so that the reply is not
 // sent in the same write as earlier replies. The handler of FindCoordinator does that as a workaround for
 // librdkafka. The result is true if earlier replies are still unwritten, and fewer than maxSeparatedReplies
 // requests from the same read have been delayed. Only an API's Serve function may call it.
-func (c *Conn) MaySeparateReply() bool {
-	if len(c.out.B) == 0 {
-		return false
-	}
-	c.separatedReplies++
-	return c.separatedReplies <= maxSeparatedReplies
-}
-
-// mustFlush reports whether the replies so far must be sent before the next request is served. Only short
-// replies, which hold no reservation, are collected for a common write. A request therefore never waits for
-// memory that its own connection has reserved for an earlier reply.
-func (c *Conn) mustFlush() bool {
-	return c.replyMemory.state == held || c.copyMemory.state == held ||
-		len(c.out.B) >= maxShortReplyBytes/2 || len(c.out.files) >= 64
-}
+func (c *Conn) MaySeparateReply() bool { return c.replier.maySeparate() }
 
 // rejectFrame marks the connection to be closed because of an invalid frame. It always returns false, for the
 // caller to return.
@@ -111,7 +96,7 @@ func (c *Conn) serveFrame(frame []byte) bool {
 		return c.rejectFrame(fmt.Sprintf("request body of %d bytes is too large for API %d (at most %d)", len(r.Body), r.Key, maxBody))
 	}
 	r.namesTopics = namesTopics(r)
-	c.traffic, c.replyEstimate = c.trafficOf(r), c.estimateReply(r)
+	c.replier.expect(c.trafficOf(r), c.estimateReply(r))
 	if !c.reserveReply() {
 		return false
 	}

@@ -27,10 +27,10 @@ type FileRange interface {
 // ReplyWriter collects replies before they are written to the socket. A handler appends the bytes of its
 // reply to B, and calls AppendFile where a range of a file belongs.
 type ReplyWriter struct {
-	B     []byte
-	files []fileInsertion
-	conn  *Conn          // set only for Conn.out, whose B begins in a pooled buffer
-	timer requests.Timer // of the first timed reply, which stands for the whole write
+	B       []byte
+	files   []fileInsertion
+	replier *replier       // set only for replier.out, whose B begins in a pooled buffer
+	timer   requests.Timer // of the first timed reply, which stands for the whole write
 
 	// These describe the current reply. Earlier ones may precede it in B and files.
 	start         int  // the position of its size field in B
@@ -60,22 +60,7 @@ func (o *ReplyWriter) AppendFile(f FileRange) {
 // those. It reports whether the optional bytes were allowed. A handler asks for optional bytes in order to
 // copy records into B, and sends the records from their file instead if that is refused.
 func (o *ReplyWriter) Grow(required, optional int) bool {
-	c, size := o.conn, len(o.B)+required+optional
-	if c == nil {
-		return false
-	}
-	if size > max(cap(o.B), maxShortReplyBytes) {
-		var grant reservation
-		if optional == 0 || !c.srv.budget.tryAcquire(&grant, sharesOf[c.traffic].copies, bufferSize(size)) {
-			c.growReplyBuffer(len(o.B) + required)
-			return false
-		}
-		c.srv.budget.release(&c.copyMemory)
-		c.copyMemory = grant
-	}
-	c.growReplyBuffer(size)
-	o.optionalBytes += optional
-	return true
+	return o.replier != nil && o.replier.grow(required, optional)
 }
 
 // AppendBorrowed adds b to the reply, after the bytes that B holds now. b is not copied if the reply can be
@@ -87,6 +72,11 @@ func (o *ReplyWriter) AppendBorrowed(b []byte) {
 	}
 	o.borrowed, o.borrowedAt, o.filesBefore = b, len(o.B), len(o.files)
 	o.externalBytes += len(b)
+}
+
+// pieces returns the bytes of the replies in order, without their ranges of files.
+func (o *ReplyWriter) pieces() (before, borrowed, after []byte) {
+	return o.B[:o.borrowedAt], o.borrowed, o.B[o.borrowedAt:]
 }
 
 // copyBorrowed copies the borrowed bytes into their place in B.
@@ -124,49 +114,4 @@ func (o *ReplyWriter) moveFrom(other *ReplyWriter) {
 	o.B = append(o.B, other.B...)
 	o.timer = other.timer
 	*other = ReplyWriter{}
-}
-
-// ensureReplyBuffer gives c.out a buffer if it has none.
-func (c *Conn) ensureReplyBuffer() {
-	if c.replyBuffer == nil {
-		c.replyBuffer = newBuffer(c.replySizeHint)
-		c.out.B, c.out.conn = c.replyBuffer.b[:0], c
-	}
-}
-
-// growReplyBuffer moves c.out into a buffer of at least n bytes.
-func (c *Conn) growReplyBuffer(n int) {
-	if n > cap(c.out.B) {
-		larger := newBuffer(n)
-		c.out.B = append(larger.b[:0], c.out.B...)
-		c.replyBuffer.free()
-		c.replyBuffer = larger
-	}
-}
-
-// recordReplyMemory replaces the reservation that was made for the estimated size of the reply with one for
-// the memory that the replies in c.out really use.
-func (c *Conn) recordReplyMemory() {
-	o := &c.out
-	n := cap(o.B) + len(o.files)*fileRangeBytes - c.copyMemory.bytes
-	s := perConnection
-	// Replies above maxShortReplyBytes are counted in the share for replies. The threshold is doubled for a
-	// reply that was expected to be short, because n counts the whole buffer, of which the reply may fill only
-	// half.
-	if n > 2*maxShortReplyBytes || n > maxShortReplyBytes && c.replyEstimate > 0 {
-		s = sharesOf[c.traffic].replies
-	}
-	c.srv.budget.forceAcquire(&c.replyMemory, s, n)
-}
-
-// releaseReplyBuffer discards c.out, and releases all memory for replies.
-func (c *Conn) releaseReplyBuffer() {
-	if c.replyBuffer != nil {
-		c.replySizeHint = min(len(c.out.B), largeBufferBytes/4)
-		c.out.discard()
-		c.replyBuffer.free()
-		c.replyBuffer, c.out.B = nil, nil
-	}
-	c.srv.budget.release(&c.copyMemory)
-	c.srv.budget.release(&c.replyMemory)
 }

@@ -47,7 +47,7 @@ type Request struct {
 // moves it to replying, and it ends as answered. A pending request whose connection closes ends as abandoned.
 const (
 	requestPending  int32 = iota
-	requestFlushing       // Conn.out is being written, so an answer must go to replyDuringFlush
+	requestFlushing       // earlier replies are being written, so an answer goes to replyDuringFlush
 	requestReplying       // one goroutine has claimed the right to answer, and is building the reply
 	requestAnswered
 	requestAbandoned // a later answer is dropped
@@ -114,8 +114,7 @@ func (r *Request) Begin() *ReplyWriter {
 	var o *ReplyWriter
 	switch r.claimAnswer() {
 	case requestPending:
-		r.Conn.ensureReplyBuffer()
-		o = &r.Conn.out
+		o = r.Conn.replier.writer()
 	case requestFlushing:
 		o = &r.replyDuringFlush
 	default:
@@ -192,7 +191,7 @@ func (r *Request) Close(reason string) {
 // r may be reused for the next request.
 func (r *Request) finish() {
 	c := r.Conn
-	unsent := c.readingWhileWaiting.Load() && (c.closeReason != "" || len(c.out.B) > 0 && !c.trySendFromCaller())
+	unsent := c.readingWhileWaiting.Load() && (c.closeReason != "" || !c.replier.isEmpty() && !c.trySendFromCaller())
 	c.awaitingReply.Store(false)
 	r.state.Store(requestAnswered)
 	if unsent {

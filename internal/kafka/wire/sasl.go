@@ -205,8 +205,8 @@ func serveSaslAuthenticate(r *Request) {
 func (c *Conn) serveBareToken(message []byte) bool {
 	reply, err := c.stepExchange(message, false)
 	if reply != nil {
-		c.ensureReplyBuffer()
-		c.out.B = append(binary.BigEndian.AppendUint32(c.out.B, uint32(len(reply))), reply...)
+		o := c.replier.writer()
+		o.B = append(binary.BigEndian.AppendUint32(o.B, uint32(len(reply))), reply...)
 	}
 	if c.sasl.skippedHandshake && c.sasl.state == authenticated {
 		c.table.oldClients.Observe(c, c.clientID, "GSSAPI without SaslHandshake")

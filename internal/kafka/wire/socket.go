@@ -32,7 +32,7 @@ func (c *Conn) read() (int, error) {
 // write writes all of b. more hints that another write follows at once.
 func (c *Conn) write(b []byte, more bool) error {
 	if c.tls != nil {
-		return c.writeTLS(b, more, c.pieceSize(len(b)))
+		return c.writeTLS(b, more, c.replier.pieceSize(len(b)))
 	}
 	if c.raw != nil {
 		return c.writeRaw(b, more)

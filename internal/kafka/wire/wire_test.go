@@ -631,6 +631,7 @@ func FuzzServeBufferedFrames(f *testing.F) {
 		c := &Conn{srv: s, socket: nc, maxFrame: s.cfg.MaxFrame, table: table, req: new(Request)}
 		c.wakeup.init()
 		c.reader.init(s)
+		c.replier.init(&s.budget)
 		r := &c.reader
 		r.buffer, r.end = newBuffer(len(b)), len(b)
 		copy(r.buffer.b, b)

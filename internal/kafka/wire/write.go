@@ -19,29 +19,29 @@ const (
 	smallPieceBytes = 15 << 10
 )
 
-// flushReplies sends the replies in c.out and releases their memory. It first waits for all deferred replies,
-// which belong to earlier requests.
+// flushReplies sends the replier's replies and releases their memory. It first waits for all deferred
+// replies, which belong to earlier requests.
 func (c *Conn) flushReplies() error {
-	defer c.releaseReplyBuffer()
-	if len(c.out.B) == 0 {
+	defer c.replier.release()
+	if c.replier.isEmpty() {
 		return nil
 	}
 	c.waitForDeferredReplies(0)
-	c.out.timer.End(requests.ResponseQueue)
-	defer c.out.timer.End(requests.ResponseSend)
-	c.recordReplyMemory()
-	defer c.srv.budget.release(&c.pieceMemory)
+	out := &c.replier.out
+	out.timer.End(requests.ResponseQueue)
+	defer out.timer.End(requests.ResponseSend)
+	isLong := c.replier.recordMemory()
+	defer c.replier.releasePiece()
 	// Short replies hold no memory that other connections wait for. For all others, the deadline checker is told
 	// which share they use, and the time that it takes to send them is measured.
-	if c.replyEstimate == 0 && !c.replyMemory.share.isQueued() {
-		return c.writeReplies(&c.out)
+	if !isLong {
+		return c.writeReplies(out)
 	}
 	c.recordActivity()
 	began := c.lastActivityMs.Load()
-	c.outboundFrame.start(c.replyMemory.share)
-	err := c.writeReplies(&c.out)
-	c.outboundFrame.stop()
-	c.lastSendDurationMs = c.srv.uptimeMs(time.Now()) - began
+	c.replier.beginLongSend()
+	err := c.writeReplies(out)
+	c.replier.endLongSend(c.srv.uptimeMs(time.Now()) - began)
 	return err
 }
 
@@ -78,20 +78,10 @@ func (c *Conn) writeReplies(o *ReplyWriter) error {
 	return nil
 }
 
-// pieceSize returns how many of n bytes to read from a file or to encrypt at a time. For a large piece it
-// reserves memory for the piece and its TLS records, which stays reserved until flushReplies returns.
-func (c *Conn) pieceSize(n int) int {
-	if n > smallPieceBytes && c.pieceMemory.state != held &&
-		!c.srv.budget.tryAcquire(&c.pieceMemory, sharesOf[c.traffic].copies, 2*largeBufferBytes) {
-		return smallPieceBytes
-	}
-	return min(n, largePieceBytes)
-}
-
 // sendFileByCopy sends a range of a file, starting at offset off within it, by reading it into memory. It is
 // used where sendfile cannot be.
 func (c *Conn) sendFileByCopy(f FileRange, off int) error {
-	piece := c.pieceSize(f.Len() - off)
+	piece := c.replier.pieceSize(f.Len() - off)
 	b := newBuffer(piece)
 	defer b.free()
 	for off < f.Len() {
