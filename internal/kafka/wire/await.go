@@ -16,14 +16,6 @@ import (
 // woken to write only if the reply is long, contains ranges of files, or is not accepted by the socket at
 // once.
 
-// The values of Conn.resumeOwner, which ensures that the waiting request's resume function (the callback that
-// its handler passed to Request.Park) runs on one goroutine at a time.
-const (
-	ownedByConn  int32 = iota // only the connection's goroutine may run the function
-	ownedByNone               // the connection's goroutine waits; another may claim the right to run it
-	ownedByOther              // another goroutine has claimed that right
-)
-
 // waitForAnswer sends the earlier replies and then waits until r is answered. It returns false if the
 // connection closed.
 func (c *Conn) waitForAnswer(r *Request) bool {
@@ -37,29 +29,24 @@ func (c *Conn) waitForAnswer(r *Request) bool {
 		r.state.CompareAndSwap(requestFlushing, requestPending)
 	}
 	c.awaitingReply.Store(true)
-	c.waitingRequest = r
+	c.waiter.begin(r)
 	for r.state.Load() != requestAnswered {
-		if c.watchesNextRequest && !c.nextRequestWaits && !c.reader.isEmpty() {
-			c.nextRequestWaits = true
-			c.resumeRequested.Store(true)
+		if !c.reader.isEmpty() {
+			c.waiter.noticeNextRequest()
 		}
-		c.resumeOwner.Store(ownedByNone)
+		c.waiter.offer()
 		c.waitForEvent(r)
-		c.reclaimResume()
-		switch {
-		case c.closing.Load():
+		c.waiter.reclaim(&c.wakeup)
+		if c.closing.Load() {
 			c.abandon(r)
 			return false
-		case c.resumeRequested.Swap(false) && r.resume != nil && r.state.Load() == requestPending &&
-			c.reserveReply():
+		}
+		if c.waiter.takeResumeRequest() && r.isParked() && c.reserveReply() {
 			c.runResume(r)
 		}
 	}
 	c.awaitingReply.Store(false)
-	c.cannotDetectClose.Store(false)
-	if r.resume != nil && c.parkTimer != nil {
-		c.parkTimer.Stop()
-	}
+	c.waiter.end()
 	if len(r.replyDuringFlush.B) > 0 {
 		c.replier.writer().moveFrom(&r.replyDuringFlush)
 	}
@@ -67,7 +54,7 @@ func (c *Conn) waitForAnswer(r *Request) bool {
 }
 
 // runResume runs r's resume function, and releases the memory for the reply if r is still unanswered. The
-// caller has reserved that memory, and has the right to run the function (see Conn.resumeOwner).
+// caller has reserved that memory, and has the right to run the function (see waiter).
 func (c *Conn) runResume(r *Request) {
 	r.resume(r)
 	if c.replier.needsReservation() && r.state.Load() == requestPending {
@@ -79,22 +66,19 @@ func (c *Conn) runResume(r *Request) {
 // waits in a read if the read buffer is empty and the client can still send, and otherwise on the wakeup
 // channel.
 func (c *Conn) waitForEvent(r *Request) {
-	canRead := c.reader.isEmpty() && !c.readClosed
-	c.cannotDetectClose.Store(!canRead)
-	if canRead {
-		c.readingWhileWaiting.Store(true)
+	if c.waiter.tryBeginRead(c.reader.isEmpty()) {
 		state := r.state.Load()
-		if state == requestPending && !c.resumeRequested.Load() && !c.closing.Load() {
+		if state == requestPending && !c.waiter.resumeRequested.Load() && !c.closing.Load() {
 			c.readWhileWaiting()
 		}
-		c.readingWhileWaiting.Store(false)
+		c.waiter.endRead()
 		// In the state requestReplying, wait on the wakeup channel below. The replying goroutine will signal it.
 		if state != requestReplying {
 			return
 		}
 	}
 	c.wakeup.arm()
-	if r.state.Load() != requestAnswered && !c.resumeRequested.Load() && !c.closing.Load() {
+	if r.state.Load() != requestAnswered && !c.waiter.resumeRequested.Load() && !c.closing.Load() {
 		c.wakeup.wait()
 	}
 	c.wakeup.disarm()
@@ -105,28 +89,16 @@ func (c *Conn) readWhileWaiting() {
 	switch err := c.readMore(); {
 	case err == nil:
 	case errors.Is(err, io.EOF): // The client may still be waiting for the answer.
-		c.readClosed = true
+		c.waiter.noticeHangUp()
 		c.reportHangUp()
 	default:
 		c.closing.Store(true)
 	}
 }
 
-// reclaimResume gives the exclusive right to run the resume function back to the connection's goroutine. If
-// another goroutine is running the function, reclaimResume waits for the function to return.
-func (c *Conn) reclaimResume() {
-	for !c.resumeOwner.CompareAndSwap(ownedByNone, ownedByConn) {
-		c.wakeup.arm()
-		if c.resumeOwner.Load() == ownedByOther {
-			c.wakeup.wait()
-		}
-		c.wakeup.disarm()
-	}
-}
-
 // Wake makes the waiting request's resume function run on the connection's goroutine. See Request.Park.
 func (c *Conn) Wake() {
-	c.resumeRequested.Store(true)
+	c.waiter.requestResume()
 	c.interrupt()
 }
 
@@ -137,20 +109,18 @@ func (c *Conn) Resume() { c.ResumeWith(nil) }
 // ResumeWith is like Resume, and passes a value to the resume function if the function runs on the caller's
 // goroutine. The function gets the value from Request.ResumeValue, and must not keep it after returning.
 func (c *Conn) ResumeWith(value any) {
-	c.resumeRequested.Store(true)
-	for c.resumeRequested.Load() && !c.closing.Load() &&
-		c.resumeOwner.CompareAndSwap(ownedByNone, ownedByOther) {
-		c.resumeRequested.Store(false)
+	c.waiter.requestResume()
+	for c.waiter.tryClaim(&c.closing) {
 		lacksMemory := false
-		if r := c.waitingRequest; r.resume != nil && r.state.Load() == requestPending {
+		if r := c.waiter.request; r.isParked() {
 			lacksMemory = !c.replier.tryReserve()
 			if !lacksMemory {
-				c.resumeValue = value
+				c.waiter.pass(value)
 				c.runResume(r)
-				c.resumeValue = nil
+				c.waiter.pass(nil)
 			}
 		}
-		c.resumeOwner.Store(ownedByNone)
+		c.waiter.offer()
 		if lacksMemory { // Only the connection's goroutine may wait for memory.
 			c.Wake()
 			return
@@ -162,7 +132,7 @@ func (c *Conn) ResumeWith(value any) {
 // interrupt makes the connection's goroutine check its state again, whether it is blocked in a read or on the
 // wakeup channel.
 func (c *Conn) interrupt() {
-	if c.readingWhileWaiting.Load() {
+	if c.waiter.isReading() {
 		c.interruptRead()
 	}
 	c.wakeup.signal()
@@ -182,8 +152,8 @@ func (c *Conn) wasInterrupted(err error) bool {
 // last time, so that the handler can release what it holds. If another goroutine is building the answer,
 // abandon waits for it to finish.
 func (c *Conn) abandon(r *Request) {
-	c.waitAbandoned = true
-	if r.resume != nil && r.state.Load() == requestPending {
+	c.waiter.abandon()
+	if r.isParked() {
 		r.resume(r)
 	}
 	if r.state.CompareAndSwap(requestPending, requestAbandoned) {

@@ -100,11 +100,11 @@ type shareState struct {
 	waiting atomic.Int64
 
 	mu    sync.Mutex
-	queue []waiter // ordered by rank
+	queue []queueEntry // ordered by rank
 }
 
-// waiter is an entry in the queue of a share. A lower rank is granted first.
-type waiter struct {
+// queueEntry is a reservation in the queue of a share. A lower rank is granted first.
+type queueEntry struct {
 	reservation *reservation
 	rank        int64
 	granted     chan<- struct{}
@@ -171,7 +171,7 @@ func (b *budget) acquire(r *reservation, s share, n int, rank int64, granted cha
 	defer state.mu.Unlock()
 	*r = reservation{queued, s, n, &state.used}
 	i := sort.Search(len(state.queue), func(i int) bool { return state.queue[i].rank > rank })
-	state.queue = slices.Insert(state.queue, i, waiter{r, rank, granted})
+	state.queue = slices.Insert(state.queue, i, queueEntry{r, rank, granted})
 	state.waiting.Add(1)
 	state.grantQueued()
 }
@@ -241,7 +241,7 @@ func (s *shareState) dequeue(r *reservation) bool {
 	if r.state != queued {
 		return false
 	}
-	s.queue = slices.DeleteFunc(s.queue, func(w waiter) bool { return w.reservation == r })
+	s.queue = slices.DeleteFunc(s.queue, func(w queueEntry) bool { return w.reservation == r })
 	s.waiting.Add(-1)
 	return true
 }

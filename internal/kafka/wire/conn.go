@@ -57,7 +57,6 @@ type Conn struct {
 	req                *Request    // what the next frame is parsed into
 	clientID           string      // of the last request, kept to avoid an allocation for each
 	lastRequestTime    time.Time   // when the last request arrived
-	parkTimer          *time.Timer // resumes a parked request at its deadline
 	sendBufferEnlarged bool
 	rawIO              ioState
 
@@ -70,6 +69,7 @@ type Conn struct {
 	wakeup     wakeup
 	reader     reader
 	replier    replier
+	waiter     waiter
 	accounting accounting
 
 	onBehalfOf *onbehalf.Client // see Delegate
@@ -93,24 +93,15 @@ type Conn struct {
 	onHangUp func()
 
 	// These describe the request that waits for its answer; see await.go.
-	resumeValue    any  // see ResumeWith
-	readClosed     bool // the client has closed its sending side
-	waitAbandoned  bool // the connection is closing, so no answer will be sent
-	waitingRequest *Request
 	// See Request.ResumeOnNextRequest.
-	watchesNextRequest, nextRequestWaits bool
 
 	// Other goroutines use these to find out what the connection's goroutine is doing, and to wake it.
-	resumeOwner         atomic.Int32 // which goroutine may run the waiting request's resume function
-	readingWhileWaiting atomic.Bool  // the goroutine is in a read, although a request is waiting
-	awaitingReply       atomic.Bool  // it waits for an answer or for deferred replies
-	cannotDetectClose   atomic.Bool  // it waits without reading, so it would miss a close by the client
-	waitsForMemory      atomic.Bool
-	throttled           atomic.Bool // it waits out a quota's delay
-	readStopped         atomic.Bool // stopReading set a read deadline, so a timeout is final
-	resumeRequested     atomic.Bool // the waiting request's resume function should run
-	closing             atomic.Bool
-	mutedUntilNanos     atomic.Int64 // end of the throttle delay, from Server.startTime; 0: none
+	awaitingReply   atomic.Bool // it waits for an answer or for deferred replies
+	waitsForMemory  atomic.Bool
+	throttled       atomic.Bool // it waits out a quota's delay
+	readStopped     atomic.Bool // stopReading set a read deadline, so a timeout is final
+	closing         atomic.Bool
+	mutedUntilNanos atomic.Int64 // end of the throttle delay, from Server.startTime; 0: none
 
 	// The deadline checker (Server.enforceDeadlines) reads these.
 	lastActivityMs atomic.Int64 // uptimeMs when bytes were last read or written
@@ -139,14 +130,13 @@ func (c *Conn) kill() {
 
 // resumeAfter calls Resume after d. It replaces any earlier call that is still scheduled.
 func (c *Conn) resumeAfter(d time.Duration) {
-	if c.parkTimer == nil {
-		c.parkTimer = time.AfterFunc(d, func() {
-			platform.GrowStack()
-			c.Resume()
-		})
+	if c.waiter.resetTimer(d) {
 		return
 	}
-	c.parkTimer.Reset(d)
+	c.waiter.startTimer(d, func() {
+		platform.GrowStack()
+		c.Resume()
+	})
 }
 
 // serve is the connection's goroutine. It reads, serves the complete requests and writes their replies, until
@@ -204,9 +194,7 @@ func (c *Conn) cleanup() {
 	c.closing.Store(true)
 	c.closePipeline()
 	c.accounting.meter.Close()
-	if c.parkTimer != nil {
-		c.parkTimer.Stop()
-	}
+	c.waiter.stopTimer()
 	c.replier.release()
 	c.reader.release()
 	c.srv.budget.release(&c.decodeMemory)

@@ -154,7 +154,7 @@ func (c *Conn) missedRequestDeadline(now int64) string {
 // the connection would notice that the client has left. Otherwise a fetch, which can wait for days, would
 // keep the connection of a departed client open.
 func (c *Conn) isIdle(now int64) bool {
-	awaitsReply := c.awaitingReply.Load() && !c.cannotDetectClose.Load() || c.HasDeferred()
+	awaitsReply := c.awaitingReply.Load() && !c.waiter.cannotDetectClose.Load() || c.HasDeferred()
 	waitsForNode := c.waitsForMemory.Load() || c.throttled.Load() ||
 		awaitsReply && !c.pipeline.senderBlocked.Load()
 	return !waitsForNode && c.srv.cfg.MaxIdle > 0 && c.idleTime(now) > c.srv.cfg.MaxIdle

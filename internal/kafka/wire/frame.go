@@ -104,8 +104,7 @@ func (c *Conn) serveFrame(frame []byte) bool {
 	c.countRequest(r)
 	r.resume = nil
 	r.state.Store(requestPending)
-	c.resumeRequested.Store(false)
-	c.watchesNextRequest, c.nextRequestWaits = false, false
+	c.waiter.reset()
 	if !r.api.ReuseRequest {
 		c.req = new(Request)
 	}

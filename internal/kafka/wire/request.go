@@ -150,9 +150,11 @@ func (r *Request) End(o *ReplyWriter) {
 	if o.timer.Weight == 0 {
 		o.timer = timer
 	}
-	if o.borrowed != nil && (o == &r.replyDuringFlush || !c.readingWhileWaiting.Load() ||
-		c.closeReason != "" || !c.trySendFromCaller()) {
-		o.copyBorrowed()
+	if o.borrowed != nil {
+		callerMaySend := o != &r.replyDuringFlush && c.waiter.isReading() && c.closeReason == ""
+		if !callerMaySend || !c.trySendFromCaller() {
+			o.copyBorrowed()
+		}
 	}
 	r.finish()
 }
@@ -162,7 +164,8 @@ func (r *Request) End(o *ReplyWriter) {
 func (r *Request) claimAnswer() int32 {
 	for {
 		state := r.state.Load()
-		if state != requestPending && state != requestFlushing || r.state.CompareAndSwap(state, requestReplying) {
+		isUnclaimed := state == requestPending || state == requestFlushing
+		if !isUnclaimed || r.state.CompareAndSwap(state, requestReplying) {
 			return state
 		}
 	}
@@ -191,10 +194,13 @@ func (r *Request) Close(reason string) {
 // r may be reused for the next request.
 func (r *Request) finish() {
 	c := r.Conn
-	unsent := c.readingWhileWaiting.Load() && (c.closeReason != "" || !c.replier.isEmpty() && !c.trySendFromCaller())
+	mustInterrupt := false
+	if c.waiter.isReading() {
+		mustInterrupt = c.closeReason != "" || (!c.replier.isEmpty() && !c.trySendFromCaller())
+	}
 	c.awaitingReply.Store(false)
 	r.state.Store(requestAnswered)
-	if unsent {
+	if mustInterrupt {
 		c.interrupt()
 	} else {
 		c.wakeup.signal()
@@ -217,15 +223,18 @@ func (r *Request) Park(until time.Time, resume func(*Request)) {
 	}
 }
 
+// isParked reports whether the request has a resume function, and nobody has begun to answer it.
+func (r *Request) isParked() bool { return r.resume != nil && r.state.Load() == requestPending }
+
 // ResumeOnNextRequest also has a parked request resumed once the client begins another, which would
 // otherwise wait behind it. Only Serve may call it.
-func (r *Request) ResumeOnNextRequest() { r.Conn.watchesNextRequest = true }
+func (r *Request) ResumeOnNextRequest() { r.Conn.waiter.watchNextRequest() }
 
 // NextRequestWaits tells a resume function that the event of ResumeOnNextRequest has occurred.
-func (r *Request) NextRequestWaits() bool { return r.Conn.nextRequestWaits }
+func (r *Request) NextRequestWaits() bool { return r.Conn.waiter.nextRequest == nextRequestArrived }
 
 // ResumeValue returns the value that Conn.ResumeWith passed to the running resume function, or nil.
-func (r *Request) ResumeValue() any { return r.Conn.resumeValue }
+func (r *Request) ResumeValue() any { return r.Conn.waiter.value }
 
 // Abandoned tells a resume function that the connection is closing, so no answer will be sent.
-func (r *Request) Abandoned() bool { return r.Conn.waitAbandoned }
+func (r *Request) Abandoned() bool { return r.Conn.waiter.abandoned }

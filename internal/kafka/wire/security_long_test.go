@@ -21,7 +21,7 @@ func TestTLSRepliesSurviveAFullSocket(t *testing.T) {
 		if i >= 8 {
 			c.send(frame(keyHandOver, 0, i, nil))
 			r := <-f.unanswered
-			waitUntil(t, "the connection is reading", r.Conn.readingWhileWaiting.Load)
+			waitUntil(t, "the connection is reading", r.Conn.waiter.isReading)
 			o := r.Begin()
 			o.AppendBorrowed(body(i))
 			r.End(o)
