@@ -62,14 +62,14 @@ type Conn struct {
 
 	// These belong to the goroutine that is answering the current request, and at all other times to the
 	// connection's goroutine.
-	nextThrottleLog time.Time // Mute logs nothing before this time
-	closeReason     string    // if not empty, the connection closes and logs this reason
+	closeReason string // if not empty, the connection closes and logs this reason
 
 	pipeline   pipeline
 	wakeup     wakeup
 	reader     reader
 	replier    replier
 	waiter     waiter
+	throttle   throttle
 	accounting accounting
 
 	onBehalfOf *onbehalf.Client // see Delegate
@@ -96,12 +96,10 @@ type Conn struct {
 	// See Request.ResumeOnNextRequest.
 
 	// Other goroutines use these to find out what the connection's goroutine is doing, and to wake it.
-	awaitingReply   atomic.Bool // it waits for an answer or for deferred replies
-	waitsForMemory  atomic.Bool
-	throttled       atomic.Bool // it waits out a quota's delay
-	readStopped     atomic.Bool // stopReading set a read deadline, so a timeout is final
-	closing         atomic.Bool
-	mutedUntilNanos atomic.Int64 // end of the throttle delay, from Server.startTime; 0: none
+	awaitingReply  atomic.Bool // it waits for an answer or for deferred replies
+	waitsForMemory atomic.Bool
+	readStopped    atomic.Bool // stopReading set a read deadline, so a timeout is final
+	closing        atomic.Bool
 
 	// The deadline checker (Server.enforceDeadlines) reads these.
 	lastActivityMs atomic.Int64 // uptimeMs when bytes were last read or written

@@ -155,7 +155,7 @@ func (c *Conn) missedRequestDeadline(now int64) string {
 // keep the connection of a departed client open.
 func (c *Conn) isIdle(now int64) bool {
 	awaitsReply := c.awaitingReply.Load() && !c.waiter.cannotDetectClose.Load() || c.HasDeferred()
-	waitsForNode := c.waitsForMemory.Load() || c.throttled.Load() ||
+	waitsForNode := c.waitsForMemory.Load() || c.throttle.isWaiting() ||
 		awaitsReply && !c.pipeline.senderBlocked.Load()
 	return !waitsForNode && c.srv.cfg.MaxIdle > 0 && c.idleTime(now) > c.srv.cfg.MaxIdle
 }

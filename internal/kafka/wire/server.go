@@ -104,7 +104,7 @@ func (s *Server) Shutdown(ctx context.Context) {
 // answer, the end of a throttle delay or a deferred reply, it is closed at once instead, because that wait
 // could be long.
 func (c *Conn) drain() {
-	if c.awaitingReply.Load() || c.throttled.Load() || c.HasDeferred() {
+	if c.awaitingReply.Load() || c.throttle.isWaiting() || c.HasDeferred() {
 		c.kill()
 		return
 	}

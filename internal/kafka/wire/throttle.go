@@ -3,6 +3,7 @@ package wire
 import (
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -22,6 +23,55 @@ type Quotas interface {
 	RecordConnection(from netip.Addr) time.Duration
 }
 
+// throttle holds the delay that a quota has imposed on a connection. The goroutine that answers a request
+// calls mute and mayLog, and the connection's goroutine then calls takeMute and wait.
+//
+// Invariant: each delay is waited for at most once, and the deadline checker never counts that wait as the
+// client's idle time.
+type throttle struct {
+	mutedUntil atomic.Int64 // the end of a delay that has not been taken, as in mute; else 0
+	waiting    atomic.Bool  // the connection's goroutine is in wait
+	nextLog    time.Time    // no delay is logged before this time
+}
+
+// mute sets the end of the delay, as a duration since Server.startTime.
+func (t *throttle) mute(until time.Duration) { t.mutedUntil.Store(int64(until)) }
+
+// takeMute returns and clears what mute has set. It returns 0 if there is no delay.
+func (t *throttle) takeMute() time.Duration { return time.Duration(t.mutedUntil.Swap(0)) }
+
+// isWaiting reports whether the connection is waiting out a delay. Any goroutine may call it.
+func (t *throttle) isWaiting() bool { return t.waiting.Load() }
+
+// wait blocks until end, and then calls restartIdleTime while isWaiting still holds. It returns false if
+// closing was set first.
+func (t *throttle) wait(end time.Time, wakeup *wakeup, closing *atomic.Bool, restartIdleTime func()) bool {
+	t.waiting.Store(true)
+	defer t.waiting.Store(false)
+	timer := time.NewTimer(time.Until(end))
+	defer timer.Stop()
+	wakeup.arm() // before closing is read, so that kill cannot miss this wait
+	defer wakeup.disarm()
+	for !closing.Load() {
+		select {
+		case <-wakeup.ch:
+		case <-timer.C:
+			restartIdleTime()
+			return true
+		}
+	}
+	return false
+}
+
+// mayLog reports whether a delay may be logged at the time now. That is so once in each throttleLogInterval.
+func (t *throttle) mayLog(now time.Time) bool {
+	if now.Before(t.nextLog) {
+		return false
+	}
+	t.nextLog = now.Add(throttleLogInterval)
+	return true
+}
+
 // Mute keeps the connection from serving further requests until d has passed. The reply to r is still sent at
 // once and tells the client to wait. If the client sends more requests anyway, they are not served until then
 // (KIP-219). Mute must be called before the reply is finished.
@@ -30,7 +80,7 @@ func (r *Request) Mute(d time.Duration) {
 		d = min(d, maxDelegatedMute)
 	}
 	if d > 0 {
-		r.Conn.mutedUntilNanos.Store(int64(time.Since(r.Conn.srv.startTime) + d))
+		r.Conn.throttle.mute(time.Since(r.Conn.srv.startTime) + d)
 		r.throttleTime = d
 		r.Conn.accounting.meter.Throttled(d)
 		r.Conn.srv.longMutes.record(d)
@@ -45,10 +95,9 @@ const throttleLogInterval = 10 * time.Second
 
 func (r *Request) logThrottle(d time.Duration) {
 	c := r.Conn
-	if r.Received.Before(c.nextThrottleLog) {
+	if !c.throttle.mayLog(r.Received) {
 		return
 	}
-	c.nextThrottleLog = r.Received.Add(throttleLogInterval)
 	c.srv.limitedLog.Info("throttling a client that has exceeded its quota",
 		append(r.Trace().Client.Attrs(), "api", kmsg.NameForKey(r.Key), "delay", d.Round(time.Millisecond))...)
 }
@@ -95,7 +144,7 @@ func (r *Request) ChargeRequestQuota(leastMs int32) (throttleMs int32) {
 // waitWhileMuted does nothing unless the connection is muted. If it is, it sends the replies so far and waits
 // until the throttle time is over. It returns false if the connection closed.
 func (c *Conn) waitWhileMuted() bool {
-	until := c.mutedUntilNanos.Swap(0)
+	until := c.throttle.takeMute()
 	if until == 0 {
 		return true
 	}
@@ -104,21 +153,7 @@ func (c *Conn) waitWhileMuted() bool {
 	}
 	c.accounting.flush()
 	c.reader.trim()
-	c.throttled.Store(true)
-	defer c.throttled.Store(false)
-	timer := time.NewTimer(time.Until(c.srv.startTime.Add(time.Duration(until))))
-	defer timer.Stop()
-	c.wakeup.arm() // before closing is read, so that kill cannot miss this wait
-	defer c.wakeup.disarm()
-	for !c.closing.Load() {
-		select {
-		case <-c.wakeup.ch:
-		case <-timer.C:
-			c.recordActivity()
-			return true
-		}
-	}
-	return false
+	return c.throttle.wait(c.srv.startTime.Add(until), &c.wakeup, &c.closing, c.recordActivity)
 }
 
 // closeAfterDelay keeps a connection that exceeds its address's connection rate open for d without reading
