@@ -75,7 +75,7 @@ func (s *Server) acceptLoop(l *listener, table *Table) {
 			s.wg.Go(func() { s.closeAfterDelay(c, delay) })
 			continue
 		}
-		if err := c.initIO(); err != nil {
+		if err := c.stream.initIO(); err != nil {
 			s.unregister(c)
 			_ = nc.Close()
 			continue
@@ -142,8 +142,7 @@ func (s *Server) evictLowerPriority(p priority) {
 		if c.priority >= p || c.closing.Load() {
 			continue
 		}
-		if victim == nil || c.priority < victim.priority ||
-			c.priority == victim.priority && c.lastActivityMs.Load() < victim.lastActivityMs.Load() {
+		if victim == nil || c.isEvictedBefore(victim) {
 			victim = c
 		}
 	}
@@ -152,6 +151,13 @@ func (s *Server) evictLowerPriority(p priority) {
 			"remote", victim.Remote, "listener", victim.Listener)
 		victim.kill()
 	}
+}
+
+func (c *Conn) isEvictedBefore(other *Conn) bool {
+	if c.priority != other.priority {
+		return c.priority < other.priority
+	}
+	return c.stream.lastActivityMs.Load() < other.stream.lastActivityMs.Load()
 }
 
 // SetConnectionLimits replaces the limits on connections (in total, per listener and per address) with those
@@ -170,27 +176,20 @@ func (s *Server) SetConnectionLimits(c *Config) {
 
 func (s *Server) newConn(l *listener, nc net.Conn, table *Table) *Conn {
 	c := &Conn{
-		ID: s.nextID.Add(1), Listener: l.Name, Principal: principal.Anonymous(), srv: s, table: table, socket: nc,
+		ID: s.nextID.Add(1), Listener: l.Name, Principal: principal.Anonymous(), srv: s, table: table,
 		req: new(Request), priority: s.priorityOf(l, table),
 	}
 	c.wakeup.init()
 	c.reader.init(s)
 	c.replier.init(&s.budget)
-	c.observer, _ = nc.(transport.ReplyObserver)
+	c.stream.init(s, nc)
 	if interceptor, ok := nc.(transport.Interceptor); ok {
 		c.table = table.interceptedBy(interceptor)
 	}
 	c.Local = addrPort(nc.LocalAddr())
 	c.Remote = addrPort(nc.RemoteAddr())
-	c.lastActivityMs.Store(s.uptimeMs(time.Now()))
 	c.initSecurity(l)
-	if tcp, ok := nc.(*net.TCPConn); ok {
-		if s.cfg.SendBuffer <= 0 {
-			limitUnsentBytes(tcp, unsentBytesFor(s.cfg.MemoryBudget))
-		} else {
-			_ = tcp.SetWriteBuffer(s.cfg.SendBuffer)
-		}
-	}
+	c.stream.initSendBuffer()
 	return c
 }
 

@@ -126,7 +126,7 @@ func (c *Conn) reserveWholeFrame() bool {
 	memory, bytes := c.reader.beginMemoryWait()
 	ok := c.waitForMemory(memory, s, bytes)
 	c.reader.endMemoryWait()
-	c.recordActivity()
+	c.stream.recordActivity()
 	c.reader.excusePause(began)
 	return ok
 }
@@ -153,7 +153,7 @@ func (c *Conn) waitForMemory(r *reservation, s share, n int) bool {
 		c.wakeup.wait()
 	}
 	c.wakeup.disarm()
-	c.recordActivity() // The node caused this wait, so it does not count as the client's idle time.
+	c.stream.recordActivity() // The node caused this wait, so it does not count as the client's idle time.
 	c.waitsForMemory.Store(false)
 	if c.closing.Load() {
 		b.release(r)

@@ -3,8 +3,6 @@ package wire
 import (
 	"errors"
 	"io"
-	"os"
-	"time"
 )
 
 // This file handles a request whose handler has returned without answering it.
@@ -133,19 +131,9 @@ func (c *Conn) ResumeWith(value any) {
 // wakeup channel.
 func (c *Conn) interrupt() {
 	if c.waiter.isReading() {
-		c.interruptRead()
+		c.stream.interruptRead()
 	}
 	c.wakeup.signal()
-}
-
-// wasInterrupted reports whether a read failed only because of interrupt, so that the connection can read
-// again. It clears the deadline that interrupt has set.
-func (c *Conn) wasInterrupted(err error) bool {
-	if !errors.Is(err, os.ErrDeadlineExceeded) {
-		return false
-	}
-	_ = c.socket.SetReadDeadline(time.Time{})
-	return !c.readStopped.Load()
 }
 
 // abandon gives up on r because the connection is closing. It runs a parked request's resume function one
@@ -175,7 +163,7 @@ func (c *Conn) trySendFromCaller() bool {
 	if !c.replier.fitsOneWrite() || c.HasDeferred() {
 		return false
 	}
-	n := c.tryWrite(c.replier.out.pieces())
+	n := c.stream.tryWrite(c.replier.out.pieces())
 	c.countReplyBytes(n)
 	return c.replier.dropWritten(n)
 }

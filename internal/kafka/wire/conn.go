@@ -6,14 +6,12 @@ import (
 	"net"
 	"net/netip"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/kalda/kalda/internal/format/principal"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/platform"
 	"github.com/kalda/kalda/internal/security/onbehalf"
-	"github.com/kalda/kalda/internal/transport"
 )
 
 // Conn is one client connection. Its goroutine (see serve) is always in one of these states:
@@ -41,24 +39,18 @@ type Conn struct {
 	srv      *Server
 	table    *Table
 	priority priority
-	socket   net.Conn
-	raw      syscall.RawConn         // nil if the socket has no file descriptor
-	observer transport.ReplyObserver // the socket, if it is one
 
 	security     *Security    // nil on a PLAINTEXT listener
-	tls          *tlsStream   // nil without TLS
 	sasl         *saslSession // nil without SASL
 	maxFrame     int32        // the current size limit, which is lower until SASL has succeeded
 	authDeadline atomic.Int64 // when authentication times out, in uptimeMs; else 0
 
 	// These belong to the connection's goroutine. Another goroutine that resumes or answers a waiting request
 	// also uses some of them, such as traffic, replyEstimate and rawIO.
-	decodeMemory       reservation // for the decoded body of the current request
-	req                *Request    // what the next frame is parsed into
-	clientID           string      // of the last request, kept to avoid an allocation for each
-	lastRequestTime    time.Time   // when the last request arrived
-	sendBufferEnlarged bool
-	rawIO              ioState
+	decodeMemory    reservation // for the decoded body of the current request
+	req             *Request    // what the next frame is parsed into
+	clientID        string      // of the last request, kept to avoid an allocation for each
+	lastRequestTime time.Time   // when the last request arrived
 
 	// These belong to the goroutine that is answering the current request, and at all other times to the
 	// connection's goroutine.
@@ -70,6 +62,7 @@ type Conn struct {
 	replier    replier
 	waiter     waiter
 	throttle   throttle
+	stream     stream
 	accounting accounting
 
 	onBehalfOf *onbehalf.Client // see Delegate
@@ -98,12 +91,10 @@ type Conn struct {
 	// Other goroutines use these to find out what the connection's goroutine is doing, and to wake it.
 	awaitingReply  atomic.Bool // it waits for an answer or for deferred replies
 	waitsForMemory atomic.Bool
-	readStopped    atomic.Bool // stopReading set a read deadline, so a timeout is final
 	closing        atomic.Bool
 
 	// The deadline checker (Server.enforceDeadlines) reads these.
-	lastActivityMs atomic.Int64 // uptimeMs when bytes were last read or written
-	outboundFiles  filesInTransit
+	outboundFiles filesInTransit
 
 	// separatedReplies counts the requests from the latest read whose handlers asked to send their reply in a
 	// later write than the earlier replies. See MaySeparateReply.
@@ -120,8 +111,8 @@ func (c *Conn) OnClose(fn func()) { c.onClose = fn }
 // notices and cleans up.
 func (c *Conn) kill() {
 	if !c.closing.Swap(true) {
-		c.stopReading()
-		c.stopWriting()
+		c.stream.stopReading()
+		c.stream.stopWriting()
 	}
 	c.wakeup.signal()
 }
@@ -142,7 +133,7 @@ func (c *Conn) resumeAfter(d time.Duration) {
 func (c *Conn) serve() {
 	defer c.srv.unregister(c)
 	defer c.cleanup()
-	if c.tls != nil && !c.startTLS() {
+	if c.stream.usesTLS() && !c.startTLS() {
 		return
 	}
 	for {
@@ -172,7 +163,7 @@ func (c *Conn) logDisconnect(err error) {
 	switch {
 	case c.closeReason != "":
 		c.logCloseReason()
-	case c.readStopped.Load(), errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed),
+	case c.stream.readStopped.Load(), errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed),
 		errors.Is(err, platform.ErrConnReset), errors.Is(err, platform.ErrBrokenPipe):
 		c.srv.cfg.Log.Debug("connection ended", "remote", c.Remote, "listener", c.Listener)
 	default:
@@ -196,10 +187,7 @@ func (c *Conn) cleanup() {
 	c.replier.release()
 	c.reader.release()
 	c.srv.budget.release(&c.decodeMemory)
-	if c.tls != nil {
-		c.closeTLS()
-	}
-	_ = c.socket.Close()
+	c.stream.close()
 	c.reportHangUp()
 	if c.onClose != nil {
 		c.onClose()
@@ -233,14 +221,14 @@ func (c *Conn) readMore() error {
 		c.reader.beginClientWait()
 		defer c.reader.endClientWait()
 	}
-	n, err := c.read()
+	n, err := c.stream.read(&c.reader)
 	if err != nil {
-		if c.wasInterrupted(err) {
+		if c.stream.wasInterrupted(err) {
 			err = nil
 		}
 		return err
 	}
 	c.reader.recordRead(n)
-	c.lastActivityMs.Store(c.srv.uptimeMs(c.reader.lastReadTime))
+	c.stream.recordActivityAt(c.reader.lastReadTime)
 	return nil
 }

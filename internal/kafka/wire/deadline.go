@@ -104,7 +104,7 @@ func (s *Server) closeOverdueConns(now int64) {
 			c.kill()
 		} else if c.isIdle(now) {
 			s.cfg.Metrics.IdleClosed.Inc()
-			s.cfg.Log.Debug("closing idle connection", "remote", c.Remote, "idleFor", c.idleTime(now))
+			s.cfg.Log.Debug("closing idle connection", "remote", c.Remote, "idleFor", c.stream.idleTime(now))
 			c.kill()
 		}
 	}
@@ -121,11 +121,11 @@ func (c *Conn) missedFrameDeadline(now int64, contended *contention) string {
 		return fmt.Sprintf("no memory for its request became available within %v (see queued.max.request.bytes)", c.srv.cfg.SlowFrameTimeout)
 	}
 	switch limit := c.srv.cfg.SlowFrameTimeout; {
-	case c.idleTime(now) > limit && c.outboundFiles.anyRemoved():
+	case c.stream.idleTime(now) > limit && c.outboundFiles.anyRemoved():
 		return fmt.Sprintf("no progress on a reply from a deleted segment for %v", limit)
 	case contended[c.reader.transit.share.Load()]:
 		return c.missedRequestDeadline(now)
-	case contended[c.replier.transit.share.Load()] && c.idleTime(now) > limit:
+	case contended[c.replier.transit.share.Load()] && c.stream.idleTime(now) > limit:
 		// A reply gets more time than a request, because a write makes progress only after the client has read a
 		// large part of the socket's buffer. Any progress thus means many bytes, so no minimum rate is needed.
 		return fmt.Sprintf("no progress on a reply for %v while other connections wait for its memory", limit)
@@ -141,7 +141,7 @@ func (c *Conn) missedRequestDeadline(now int64) string {
 	waited := time.Duration(c.reader.transit.memoryWaitMs.Load()) * time.Millisecond
 	age := time.Duration(now-c.reader.transit.startMs.Load())*time.Millisecond - waited
 	switch slow := c.srv.cfg.SlowFrameTimeout; {
-	case c.idleTime(now) > requestStallTimeout+min(waited, slow):
+	case c.stream.idleTime(now) > requestStallTimeout+min(waited, slow):
 		return fmt.Sprintf("no progress on a partial request for %v while other connections wait for its memory", requestStallTimeout)
 	case age > slow && float64(c.reader.transit.receivedBytes.Load()) < age.Seconds()*minRequestRate:
 		return fmt.Sprintf("a request arrives at less than %d KiB/s while other connections wait for its memory", minRequestRate>>10)
@@ -157,12 +157,5 @@ func (c *Conn) isIdle(now int64) bool {
 	awaitsReply := c.awaitingReply.Load() && !c.waiter.cannotDetectClose.Load() || c.HasDeferred()
 	waitsForNode := c.waitsForMemory.Load() || c.throttle.isWaiting() ||
 		awaitsReply && !c.pipeline.senderBlocked.Load()
-	return !waitsForNode && c.srv.cfg.MaxIdle > 0 && c.idleTime(now) > c.srv.cfg.MaxIdle
+	return !waitsForNode && c.srv.cfg.MaxIdle > 0 && c.stream.idleTime(now) > c.srv.cfg.MaxIdle
 }
-
-func (c *Conn) idleTime(now int64) time.Duration {
-	return time.Duration(now-c.lastActivityMs.Load()) * time.Millisecond
-}
-
-// recordActivity restarts the connection's idle time.
-func (c *Conn) recordActivity() { c.lastActivityMs.Store(c.srv.uptimeMs(time.Now())) }

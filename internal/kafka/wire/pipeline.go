@@ -169,10 +169,10 @@ func (c *Conn) sendDeferred() {
 	for c.takeDueReplies() {
 		buf := newBuffer(smallBufferBytes)
 		out := c.encodeDueReplies(buf.b[:0])
-		if rest := out[c.tryWrite(nil, nil, out):]; len(rest) > 0 {
+		if rest := out[c.stream.tryWrite(nil, nil, out):]; len(rest) > 0 {
 			c.srv.wg.Go(func() {
 				c.pipeline.senderBlocked.Store(true)
-				if c.writeFromOtherGoroutine(rest) != nil {
+				if c.stream.writeFromOtherGoroutine(rest) != nil {
 					c.kill()
 				}
 				c.pipeline.senderBlocked.Store(false)
@@ -202,7 +202,7 @@ func (c *Conn) encodeDueReplies(b []byte) []byte {
 	now, metrics := time.Now(), c.srv.cfg.Metrics
 	for i := range c.pipeline.writing {
 		d, start := &c.pipeline.writing[i], len(b)
-		c.observeReply(d.key)
+		c.stream.observeReply(d.key)
 		b = d.reply.AppendBody(appendReplyHeader(b, d.key, d.version, d.correlationID))
 		binary.BigEndian.PutUint32(b[start:], uint32(len(b)-start-4))
 		if d.timer.Weight > 0 {
@@ -211,7 +211,7 @@ func (c *Conn) encodeDueReplies(b []byte) []byte {
 		metrics.Requests[d.key].Answered(&d.timer, d.received, now.Sub(d.received))
 	}
 	c.countReplyBytes(len(b))
-	c.lastActivityMs.Store(c.srv.uptimeMs(now))
+	c.stream.recordActivityAt(now)
 	return b
 }
 
@@ -269,7 +269,7 @@ func (c *Conn) waitForDeferredReplies(limit int32) {
 // closePipeline drops the deferred replies of a connection that has ended.
 func (c *Conn) closePipeline() {
 	if c.HasDeferred() {
-		c.stopWriting()
+		c.stream.stopWriting()
 	}
 	c.sendDueReplies()
 	c.waitForDeferredReplies(0)

@@ -141,7 +141,7 @@ func (r *Request) End(o *ReplyWriter) {
 		return
 	}
 	c := r.Conn
-	c.observeReply(r.Key)
+	c.stream.observeReply(r.Key)
 	binary.BigEndian.PutUint32(o.B[o.start:], uint32(len(o.B)-o.start-4+o.externalBytes))
 	if isFetch(r.Key) || isListing(r.Key) {
 		c.learnReplySize(r, o.requiredMemory())

@@ -50,7 +50,7 @@ func (c *Conn) initSecurity(l *listener) {
 	c.security = l.Security()
 	c.authDeadline.Store(c.srv.uptimeMs(time.Now().Add(c.security.AuthTimeout)))
 	if c.security.TLS != nil {
-		c.tls = new(tlsStream)
+		c.stream.requireTLS()
 	}
 	if len(c.security.Mechanisms) > 0 {
 		c.sasl, c.maxFrame = &saslSession{currentSecurity: l.Security},
@@ -61,26 +61,27 @@ func (c *Conn) initSecurity(l *listener) {
 // startTLS runs the handshake and, on a listener without SASL, identifies the client by its certificate. It
 // returns false if the connection must close.
 func (c *Conn) startTLS() bool {
-	err := c.handshakeTLS()
+	err := c.stream.handshakeTLS(c.security.TLS)
 	if err == nil && c.sasl == nil {
 		err = c.identifyByCertificate()
 	}
-	switch {
-	case err == nil:
+	if err == nil {
 		return true
-	case c.closing.Load(), c.readStopped.Load(),
-		!c.tls.transport.serverReplied && (errors.Is(err, io.EOF) || errors.Is(err, platform.ErrConnReset)):
-		c.logDisconnect(io.EOF) // This is not a failure: health checks connect and leave at once.
-	default:
-		c.security.Metrics.Failed.Inc()
-		c.srv.limitedLog.Warn("TLS handshake failed", "remote", c.Remote, "listener", c.Listener, "error", err)
-		c.sleepAfterAuthFailure()
 	}
+	clientLeft := errors.Is(err, io.EOF) || errors.Is(err, platform.ErrConnReset)
+	leftAtOnce := clientLeft && !c.stream.tls.transport.serverReplied
+	if c.closing.Load() || c.stream.readStopped.Load() || leftAtOnce {
+		c.logDisconnect(io.EOF) // This is not a failure: health checks connect and leave at once.
+		return false
+	}
+	c.security.Metrics.Failed.Inc()
+	c.srv.limitedLog.Warn("TLS handshake failed", "remote", c.Remote, "listener", c.Listener, "error", err)
+	c.sleepAfterAuthFailure()
 	return false
 }
 
 func (c *Conn) identifyByCertificate() error {
-	if chain := c.tls.conn.ConnectionState().PeerCertificates; len(chain) > 0 {
+	if chain := c.stream.tls.conn.ConnectionState().PeerCertificates; len(chain) > 0 {
 		user, err := c.security.CertificateUser(chain[0])
 		if err != nil {
 			return err
@@ -111,8 +112,8 @@ func (c *Conn) closeIfAuthTimedOut(now int64) {
 // rejectFrameSize rejects a frame whose size is out of range. b begins with the frame.
 func (c *Conn) rejectFrameSize(size int32, b []byte) bool {
 	switch {
-	case c.tls == nil && !c.reader.sawFrame && tlsinfo.LooksLikeTLS(b):
-		_ = c.writeToNetConn([]byte(tlsinfo.MismatchAlert))
+	case !c.stream.usesTLS() && !c.reader.sawFrame && tlsinfo.LooksLikeTLS(b):
+		_ = c.stream.writeToNetConn([]byte(tlsinfo.MismatchAlert))
 		return c.rejectFrame("the client uses TLS, and this listener does not; check its security.protocol")
 	case size <= c.maxFrame:
 		return c.rejectFrame(fmt.Sprintf("frame of %d bytes is too short for a Kafka request", size))

@@ -9,15 +9,30 @@ func unsentBytesFor(memoryBudget int64) int {
 	return int(min(max(memoryBudget/socketsPerBudget, least), most))
 }
 
-// EnlargeSendBuffer lets more bytes be in flight than the kernel would choose, if its limits allow that. It
-// is for the few connections of distant followers. Only an API's Serve function may call it.
-func (c *Conn) EnlargeSendBuffer() {
-	const buffersPerBudget = 16
-	if c.sendBufferEnlarged || c.srv.cfg.SendBuffer > 0 {
+// initSendBuffer gives a new socket the configured send buffer, or else limits its unsent bytes.
+func (s *stream) initSendBuffer() {
+	tcp, ok := s.socket.(*net.TCPConn)
+	if !ok {
 		return
 	}
-	c.sendBufferEnlarged = true
-	if tcp, ok := c.socket.(*net.TCPConn); ok {
-		raiseSendBuffer(tcp, int(c.srv.cfg.MemoryBudget/buffersPerBudget))
+	if cfg := &s.srv.cfg; cfg.SendBuffer <= 0 {
+		limitUnsentBytes(tcp, unsentBytesFor(cfg.MemoryBudget))
+	} else {
+		_ = tcp.SetWriteBuffer(cfg.SendBuffer)
+	}
+}
+
+// EnlargeSendBuffer lets more bytes be in flight than the kernel would choose, if its limits allow that. It
+// is for the few connections of distant followers. Only an API's Serve function may call it.
+func (c *Conn) EnlargeSendBuffer() { c.stream.enlargeSendBuffer() }
+
+func (s *stream) enlargeSendBuffer() {
+	const buffersPerBudget = 16
+	if s.sendBufferEnlarged || s.srv.cfg.SendBuffer > 0 {
+		return
+	}
+	s.sendBufferEnlarged = true
+	if tcp, ok := s.socket.(*net.TCPConn); ok {
+		raiseSendBuffer(tcp, int(s.srv.cfg.MemoryBudget/buffersPerBudget))
 	}
 }

@@ -108,5 +108,5 @@ func (c *Conn) drain() {
 		c.kill()
 		return
 	}
-	c.stopReading()
+	c.stream.stopReading()
 }

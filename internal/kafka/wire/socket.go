@@ -1,80 +1,127 @@
 package wire
 
 import (
+	"errors"
 	"net"
 	"net/netip"
+	"os"
+	"sync/atomic"
+	"syscall"
 	"time"
+
+	"github.com/kalda/kalda/internal/transport"
 )
 
-// This file has the I/O that works on any net.Conn. A connection with a file descriptor (Conn.raw) takes the
-// faster paths in socket_unix.go and socket_linux.go instead.
+// stream moves a connection's bytes, through TLS if the listener has it, and records when it last did. This
+// file has the I/O that works on any net.Conn. A socket with a file descriptor takes the faster paths in
+// socket_unix.go and socket_linux.go instead, and tls.go has the encryption.
+//
+// Invariant: only the connection's goroutine reads, and one goroutine writes at a time. The writer is the
+// pipeline's sender while there are deferred replies, and otherwise the goroutine to which the replier
+// belongs. Any goroutine may stop or interrupt the stream, and record or read its activity.
+type stream struct {
+	srv      *Server // for its clock and its configuration
+	socket   net.Conn
+	raw      syscall.RawConn         // nil if the socket has no file descriptor
+	rawIO    ioState                 // the reads and writes that are in progress on raw
+	tls      *tlsStream              // nil without TLS
+	observer transport.ReplyObserver // the socket, if it is one
 
-// read waits for bytes and reads them into the slice that reader.space returns.
-func (c *Conn) read() (int, error) {
-	if c.raw != nil {
-		return c.readRaw()
+	lastActivityMs     atomic.Int64 // uptimeMs when bytes last moved, or a wait that the node caused ended
+	readStopped        atomic.Bool  // stopReading set a read deadline, so a timeout is final
+	sendBufferEnlarged bool         // enlargeSendBuffer has made its one attempt
+}
+
+// errCannotSendfile means that the rest of a range of a file must be copied through memory.
+var errCannotSendfile = errors.New("sendfile cannot be used")
+
+func (s *stream) init(srv *Server, socket net.Conn) {
+	s.srv, s.socket = srv, socket
+	s.observer, _ = socket.(transport.ReplyObserver)
+	s.recordActivity()
+}
+
+// close closes the socket, and ends TLS properly if that needs no waiting.
+func (s *stream) close() {
+	if s.tls != nil {
+		s.closeTLS()
 	}
-	if c.reader.isEmpty() {
+	_ = s.socket.Close()
+}
+
+// recordActivity restarts the connection's idle time.
+func (s *stream) recordActivity() { s.recordActivityAt(time.Now()) }
+
+func (s *stream) recordActivityAt(t time.Time) { s.lastActivityMs.Store(s.srv.uptimeMs(t)) }
+
+// idleTime returns the time from the last activity until now, which is a result of uptimeMs.
+func (s *stream) idleTime(now int64) time.Duration {
+	return time.Duration(now-s.lastActivityMs.Load()) * time.Millisecond
+}
+
+// read waits for bytes, and reads them into the slice that in.space returns.
+func (s *stream) read(in *reader) (int, error) {
+	if s.raw != nil {
+		return s.readRaw(in)
+	}
+	if in.isEmpty() {
 		// Read keeps its buffer while it blocks, so an idle connection switches to the smallest one.
-		c.reader.release()
+		in.release()
 	}
-	stream := c.socket
-	if c.tls != nil {
-		stream = c.tls.conn
+	source := s.socket
+	if s.tls != nil {
+		source = s.tls.conn
 	}
-	n, err := stream.Read(c.reader.space())
+	n, err := source.Read(in.space())
 	if n > 0 {
 		return n, nil
 	}
 	return 0, err
 }
 
-// write writes all of b. more hints that another write follows at once.
-func (c *Conn) write(b []byte, more bool) error {
-	if c.tls != nil {
-		return c.writeTLS(b, more, c.replier.pieceSize(len(b)))
+// writePlain writes all of b to a stream without TLS. more hints that another write follows at once.
+func (s *stream) writePlain(b []byte, more bool) error {
+	if s.raw != nil {
+		return s.writeRaw(b, more)
 	}
-	if c.raw != nil {
-		return c.writeRaw(b, more)
-	}
-	return c.writeToNetConn(b)
+	return s.writeToNetConn(b)
 }
 
 // tryWrite writes as much of first, second and third as the socket accepts without blocking, and returns the
 // number of bytes written.
-func (c *Conn) tryWrite(first, second, third []byte) int {
-	if c.tls != nil {
-		return c.tryWriteTLS(first, second, third)
+func (s *stream) tryWrite(first, second, third []byte) int {
+	if s.tls != nil {
+		return s.tryWriteTLS(first, second, third)
 	}
-	return c.tryWriteRaw(first, second, third)
+	return s.tryWriteRaw(first, second, third)
 }
 
-// writeFromOtherGoroutine is like write, for a goroutine other than the connection's. It avoids writeRaw,
-// which uses fields of Conn.rawIO that a read in progress also uses.
-func (c *Conn) writeFromOtherGoroutine(b []byte) error {
-	if c.tls != nil {
-		return c.writeTLS(b, false, smallPieceBytes)
+// writeFromOtherGoroutine writes all of b, for a goroutine other than the connection's. It avoids writeRaw,
+// which uses fields of rawIO that a read in progress also uses.
+func (s *stream) writeFromOtherGoroutine(b []byte) error {
+	if s.tls != nil {
+		return s.writeTLS(b, false, smallPieceBytes)
 	}
-	return c.writeToNetConn(b)
+	return s.writeToNetConn(b)
 }
 
 // writeToNetConn writes all of b with net.Conn.Write. It writes in pieces, so that the deadline checker sees
 // a slow reader of a long reply make progress.
-func (c *Conn) writeToNetConn(b []byte) error {
+func (s *stream) writeToNetConn(b []byte) error {
 	for len(b) > 0 {
-		n, err := c.socket.Write(b[:min(len(b), maxShortReplyBytes)])
+		n, err := s.socket.Write(b[:min(len(b), maxShortReplyBytes)])
 		if err != nil {
 			return err
 		}
 		b = b[n:]
-		c.recordActivity()
+		s.recordActivity()
 	}
 	return nil
 }
 
-func (c *Conn) observeReply(key int16) {
-	if c.observer != nil {
-		c.observer.ObserveReply(int32(key))
+func (s *stream) observeReply(key int16) {
+	if s.observer != nil {
+		s.observer.ObserveReply(int32(key))
 	}
 }
 
@@ -85,25 +132,35 @@ type halfCloser interface {
 }
 
 // stopReading ends the current read and all later ones. Replies can still be written.
-func (c *Conn) stopReading() {
-	if half, ok := c.socket.(halfCloser); ok {
+func (s *stream) stopReading() {
+	if half, ok := s.socket.(halfCloser); ok {
 		_ = half.CloseRead()
 		return
 	}
-	c.readStopped.Store(true)
-	c.interruptRead()
+	s.readStopped.Store(true)
+	s.interruptRead()
 }
 
 // interruptRead makes the current or next read time out. See wasInterrupted.
-func (c *Conn) interruptRead() { _ = c.socket.SetReadDeadline(time.Unix(1, 0)) }
+func (s *stream) interruptRead() { _ = s.socket.SetReadDeadline(time.Unix(1, 0)) }
+
+// wasInterrupted reports whether a read failed only because of interruptRead, so that the connection can read
+// again. It clears the deadline that interruptRead has set.
+func (s *stream) wasInterrupted(err error) bool {
+	if !errors.Is(err, os.ErrDeadlineExceeded) {
+		return false
+	}
+	_ = s.socket.SetReadDeadline(time.Time{})
+	return !s.readStopped.Load()
+}
 
 // stopWriting makes the current write and all later ones fail.
-func (c *Conn) stopWriting() {
-	if half, ok := c.socket.(halfCloser); ok {
+func (s *stream) stopWriting() {
+	if half, ok := s.socket.(halfCloser); ok {
 		_ = half.CloseWrite()
 		return
 	}
-	_ = c.socket.SetWriteDeadline(time.Unix(1, 0))
+	_ = s.socket.SetWriteDeadline(time.Unix(1, 0))
 }
 
 func addrPort(addr net.Addr) netip.AddrPort { return addr.(*net.TCPAddr).AddrPort() }

@@ -13,10 +13,10 @@ import (
 
 func sendBytes(fd int, b []byte, _ bool) (int, error) { return transport.WriteNonBlocking(fd, b) }
 
-func (c *Conn) sendFile(f FileRange) error { return c.sendFileByCopy(f, 0) }
+func (s *stream) sendFile(FileRange, bool) (int, error) { return 0, errCannotSendfile }
 
 // sendfileUntilBlocked has nothing to do, because sendFile never uses sendfile here. true means finished.
-func (c *Conn) sendfileUntilBlocked(int) bool { return true }
+func (s *stream) sendfileUntilBlocked(int) bool { return true }
 
 func limitUnsentBytes(*net.TCPConn, int) {}
 

@@ -29,45 +29,46 @@ func sendBytes(fd int, b []byte, more bool) (int, error) {
 // maxSendfile is the most bytes that Linux transfers in one call of sendfile.
 const maxSendfile = 0x7ffff000
 
-// sendFile sends a range from the page cache to the socket.
-func (c *Conn) sendFile(f FileRange) error {
-	if _, _, ok := f.Descriptor(); !ok || c.raw == nil || c.tls != nil || f.Len() == 0 {
-		return c.sendFileByCopy(f, 0)
+// sendFile sends a range from the page cache to the socket, and returns how many bytes it sent. If it returns
+// errCannotSendfile, the caller must copy the rest. keepPolling means that the range is often not cached.
+func (s *stream) sendFile(f FileRange, keepPolling bool) (sent int, err error) {
+	if _, _, ok := f.Descriptor(); !ok || s.raw == nil || s.tls != nil || f.Len() == 0 {
+		return 0, errCannotSendfile
 	}
-	c.rawIO.file, c.rawIO.fileOffset, c.rawIO.err = f, 0, nil
-	err := c.raw.Write(c.rawIO.onWrite)
-	c.rawIO.file = nil
+	s.rawIO.file, s.rawIO.fileOffset, s.rawIO.keepPolling, s.rawIO.err = f, 0, keepPolling, nil
+	err = s.raw.Write(s.rawIO.onWrite)
+	s.rawIO.file = nil
 	if err == nil {
-		err = c.rawIO.err
+		err = s.rawIO.err
 	}
 	if errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.ENOSYS) { // The file system lacks sendfile.
-		return c.sendFileByCopy(f, c.rawIO.fileOffset)
+		err = errCannotSendfile
 	}
-	return err
+	return s.rawIO.fileOffset, err
 }
 
-// sendfileUntilBlocked continues to send c.rawIO.file. It returns false if the socket is full, and true when
+// sendfileUntilBlocked continues to send s.rawIO.file. It returns false if the socket is full, and true when
 // the range has been sent or an error has occurred.
-func (c *Conn) sendfileUntilBlocked(fd int) bool {
-	if c.SendsThrottledCopy {
+func (s *stream) sendfileUntilBlocked(fd int) bool {
+	if s.rawIO.keepPolling {
 		platform.KeepPolling()
 	}
-	f := c.rawIO.file
+	f := s.rawIO.file
 	src, base, _ := f.Descriptor()
-	for c.rawIO.fileOffset < f.Len() {
-		pos := base + int64(c.rawIO.fileOffset)
-		n, err := syscall.Sendfile(fd, int(src), &pos, min(f.Len()-c.rawIO.fileOffset, maxSendfile))
+	for s.rawIO.fileOffset < f.Len() {
+		pos := base + int64(s.rawIO.fileOffset)
+		n, err := syscall.Sendfile(fd, int(src), &pos, min(f.Len()-s.rawIO.fileOffset, maxSendfile))
 		switch {
 		case n > 0:
-			c.rawIO.fileOffset += n
+			s.rawIO.fileOffset += n
 		case errors.Is(err, syscall.EAGAIN):
-			c.recordActivity()
+			s.recordActivity()
 			return false
 		case err == nil:
-			c.rawIO.err = fmt.Errorf("reading the log for a reply: %w", io.ErrUnexpectedEOF)
+			s.rawIO.err = fmt.Errorf("reading the log for a reply: %w", io.ErrUnexpectedEOF)
 			return true
 		case !errors.Is(err, syscall.EINTR):
-			c.rawIO.err = err
+			s.rawIO.err = err
 			return true
 		}
 	}

@@ -7,20 +7,20 @@ import (
 	"net"
 )
 
-// This file has stubs for systems other than Unix. Conn.raw stays nil there, so all I/O uses net.Conn (see
-// socket.go), and ranges of files are copied through memory.
+// This file has stubs for systems other than Unix. stream.raw stays nil there, so all I/O uses net.Conn
+// (see socket.go), and ranges of files are copied through memory.
 
 type ioState struct{}
 
-func (c *Conn) initIO() error { return nil }
+func (s *stream) initIO() error { return nil }
 
-func (c *Conn) readRaw() (int, error) { return 0, errors.ErrUnsupported }
+func (s *stream) readRaw(*reader) (int, error) { return 0, errors.ErrUnsupported }
 
-func (c *Conn) writeRaw([]byte, bool) error { return errors.ErrUnsupported }
+func (s *stream) writeRaw([]byte, bool) error { return errors.ErrUnsupported }
 
-func (c *Conn) tryWriteRaw(_, _, _ []byte) int { return 0 }
+func (s *stream) tryWriteRaw(_, _, _ []byte) int { return 0 }
 
-func (c *Conn) sendFile(f FileRange) error { return c.sendFileByCopy(f, 0) }
+func (s *stream) sendFile(FileRange, bool) (int, error) { return 0, errCannotSendfile }
 
 // configureListener leaves the backlog to the operating system.
 func configureListener(_ *net.TCPListener, _, receiveBuffer int) error {

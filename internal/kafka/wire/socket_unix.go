@@ -16,10 +16,12 @@ import (
 // are created once for each connection, so that no read or write allocates.
 type ioState struct {
 	onRead, onWrite func(fd uintptr) bool
+	into            *reader // whose buffer onRead fills
 	bytesRead       int
 	err             error
 	unwritten       []byte    // the bytes that are left to write
 	moreFollows     bool      // another write follows at once, so the kernel should not send a short packet
+	keepPolling     bool      // sending file may block on the disk; see platform.KeepPolling
 	file            FileRange // if set, onWrite sends this instead of unwritten
 	fileOffset      int       // how much of file has been sent
 
@@ -31,8 +33,8 @@ type ioState struct {
 }
 
 // initIO enables I/O directly on the socket's file descriptor, if the socket has one.
-func (c *Conn) initIO() error {
-	socket, ok := c.socket.(syscall.Conn)
+func (s *stream) initIO() error {
+	socket, ok := s.socket.(syscall.Conn)
 	if !ok {
 		return nil
 	}
@@ -40,81 +42,82 @@ func (c *Conn) initIO() error {
 	if err != nil {
 		return err
 	}
-	c.raw = raw
-	c.rawIO.onRead = c.onReadable
-	c.rawIO.onWrite = c.onWritable
-	c.rawIO.onTryWrite = c.writeOnce
+	s.raw = raw
+	s.rawIO.onRead = s.onReadable
+	s.rawIO.onWrite = s.onWritable
+	s.rawIO.onTryWrite = s.writeOnce
 	return nil
 }
 
-// readRaw reads the bytes that have arrived into reader.space. If there are none, it waits for them, and holds a
+// readRaw reads the bytes that have arrived into in.space. If there are none, it waits for them, and holds a
 // buffer meanwhile only if that contains a partial frame.
-func (c *Conn) readRaw() (int, error) {
-	c.rawIO.bytesRead, c.rawIO.err = 0, nil
-	if err := c.raw.Read(c.rawIO.onRead); err != nil {
+func (s *stream) readRaw(in *reader) (int, error) {
+	s.rawIO.into, s.rawIO.bytesRead, s.rawIO.err = in, 0, nil
+	if err := s.raw.Read(s.rawIO.onRead); err != nil {
 		return 0, err
 	}
-	return c.rawIO.bytesRead, c.rawIO.err
+	return s.rawIO.bytesRead, s.rawIO.err
 }
 
 // onReadable is the callback of RawConn.Read. It returns false to be called again when the socket is
 // readable.
-func (c *Conn) onReadable(fd uintptr) bool {
+func (s *stream) onReadable(fd uintptr) bool {
+	in := s.rawIO.into
 	for {
-		b := c.reader.space()
-		n, err := c.readAvailable(int(fd), b)
+		b := in.space()
+		n, err := s.readAvailable(int(fd), b)
 		switch {
 		case n > 0:
-			c.reader.adaptSize(n, len(b))
-			c.rawIO.bytesRead = n
+			in.adaptSize(n, len(b))
+			s.rawIO.bytesRead = n
 			return true
 		case n == 0:
-			c.rawIO.err = io.EOF
+			s.rawIO.err = io.EOF
 			return true
 		case errors.Is(err, syscall.EAGAIN):
-			c.reader.trim()
+			in.trim()
 			return false
 		case !errors.Is(err, syscall.EINTR):
-			c.rawIO.err = err
+			s.rawIO.err = err
 			return true
 		}
 	}
 }
 
-func (c *Conn) readAvailable(fd int, b []byte) (int, error) {
-	if c.tls != nil {
-		return c.tls.readAvailable(fd, b, transport.ReadNonBlocking)
+func (s *stream) readAvailable(fd int, b []byte) (int, error) {
+	if s.tls != nil {
+		return s.tls.readAvailable(fd, b, transport.ReadNonBlocking)
 	}
 	return transport.ReadNonBlocking(fd, b)
 }
 
 // writeRaw writes all of b.
-func (c *Conn) writeRaw(b []byte, more bool) error {
-	c.rawIO.unwritten, c.rawIO.moreFollows, c.rawIO.file, c.rawIO.err = b, more, nil, nil
-	err := c.raw.Write(c.rawIO.onWrite)
-	c.rawIO.unwritten = nil
+func (s *stream) writeRaw(b []byte, more bool) error {
+	s.rawIO.unwritten, s.rawIO.moreFollows, s.rawIO.file, s.rawIO.err = b, more, nil, nil
+	err := s.raw.Write(s.rawIO.onWrite)
+	s.rawIO.unwritten = nil
 	if err != nil {
 		return err
 	}
-	return c.rawIO.err
+	return s.rawIO.err
 }
 
 // onWritable is the callback of RawConn.Write. It returns false to be called again when the socket is
 // writable.
-func (c *Conn) onWritable(fd uintptr) bool {
-	if c.rawIO.file != nil {
-		return c.sendfileUntilBlocked(int(fd))
+func (s *stream) onWritable(fd uintptr) bool {
+	if s.rawIO.file != nil {
+		return s.sendfileUntilBlocked(int(fd))
 	}
-	for len(c.rawIO.unwritten) > 0 {
-		n, err := sendBytes(int(fd), c.rawIO.unwritten, c.rawIO.moreFollows)
+	for len(s.rawIO.unwritten) > 0 {
+		n, err := sendBytes(int(fd), s.rawIO.unwritten, s.rawIO.moreFollows)
 		switch {
 		case n > 0:
-			c.rawIO.unwritten = c.rawIO.unwritten[n:]
+			s.rawIO.unwritten = s.rawIO.unwritten[n:]
 		case errors.Is(err, syscall.EAGAIN):
-			c.recordActivity()
+			s.recordActivity()
 			return false
 		case !errors.Is(err, syscall.EINTR):
-			c.rawIO.err = err
+			s.rawIO.err = err
 			return true
 		}
 	}
@@ -122,21 +125,21 @@ func (c *Conn) onWritable(fd uintptr) bool {
 }
 
 // tryWriteRaw is tryWrite without TLS. It writes nothing if the socket has no file descriptor.
-func (c *Conn) tryWriteRaw(first, second, third []byte) int {
-	if c.raw == nil {
+func (s *stream) tryWriteRaw(first, second, third []byte) int {
+	if s.raw == nil {
 		return 0
 	}
-	c.rawIO.tryBuffers, c.rawIO.tryWritten = [3][]byte{first, second, third}, 0
-	_ = c.raw.Write(c.rawIO.onTryWrite) // After an error, the blocking write that follows fails too.
-	c.rawIO.tryBuffers = [3][]byte{}
-	return c.rawIO.tryWritten
+	s.rawIO.tryBuffers, s.rawIO.tryWritten = [3][]byte{first, second, third}, 0
+	_ = s.raw.Write(s.rawIO.onTryWrite) // After an error, the blocking write that follows fails too.
+	s.rawIO.tryBuffers = [3][]byte{}
+	return s.rawIO.tryWritten
 }
 
 // writeOnce is the callback of RawConn.Write for tryWriteRaw. It always returns true, so that RawConn.Write
 // never waits for the socket.
-func (c *Conn) writeOnce(fd uintptr) bool {
-	n, _ := transport.WritevNonBlocking(int(fd), &c.rawIO.tryBuffers)
-	c.rawIO.tryWritten = max(n, 0)
+func (s *stream) writeOnce(fd uintptr) bool {
+	n, _ := transport.WritevNonBlocking(int(fd), &s.rawIO.tryBuffers)
+	s.rawIO.tryWritten = max(n, 0)
 	return true
 }
 

@@ -153,7 +153,7 @@ func (c *Conn) waitWhileMuted() bool {
 	}
 	c.accounting.flush()
 	c.reader.trim()
-	return c.throttle.wait(c.srv.startTime.Add(until), &c.wakeup, &c.closing, c.recordActivity)
+	return c.throttle.wait(c.srv.startTime.Add(until), &c.wakeup, &c.closing, c.stream.recordActivity)
 }
 
 // closeAfterDelay keeps a connection that exceeds its address's connection rate open for d without reading
@@ -161,7 +161,7 @@ func (c *Conn) waitWhileMuted() bool {
 func (s *Server) closeAfterDelay(c *Conn, d time.Duration) {
 	defer s.unregister(c)
 	clock.Sleep(s.stop, d)
-	_ = c.socket.Close()
+	c.stream.close()
 }
 
 const (

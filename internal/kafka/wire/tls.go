@@ -127,14 +127,19 @@ func (s *tlsTransport) takeEncrypted() (r ciphertext) {
 	return r
 }
 
+// requireTLS makes a new stream encrypted. It can be used once handshakeTLS has succeeded.
+func (s *stream) requireTLS() { s.tls = new(tlsStream) }
+
+func (s *stream) usesTLS() bool { return s.tls != nil }
+
 // handshakeTLS runs the TLS handshake. Security.AuthTimeout bounds its duration.
-func (c *Conn) handshakeTLS() error {
-	t := c.tls
-	t.transport.Conn = c.socket
-	t.conn = tls.Server(&t.transport, c.security.TLS)
+func (s *stream) handshakeTLS(config *tls.Config) error {
+	t := s.tls
+	t.transport.Conn = s.socket
+	t.conn = tls.Server(&t.transport, config)
 	err := t.conn.HandshakeContext(context.Background())
 	if header, ok := errors.AsType[tls.RecordHeaderError](err); ok && header.Conn != nil {
-		_, _ = c.socket.Write([]byte(tlsinfo.MismatchAlert))
+		_, _ = s.socket.Write([]byte(tlsinfo.MismatchAlert))
 		return errNotTLS
 	}
 	t.transport.established = err == nil
@@ -176,16 +181,16 @@ func (t *tlsStream) encrypt(b []byte) error {
 	return err
 }
 
-// writeTLS is write for a TLS connection. It encrypts and sends pieceSize bytes at a time.
-func (c *Conn) writeTLS(b []byte, more bool, pieceSize int) error {
+// writeTLS is writePlain for a TLS connection. It encrypts and sends pieceSize bytes at a time.
+func (s *stream) writeTLS(b []byte, more bool, pieceSize int) error {
 	if more && len(b) <= smallBufferBytes { // b is sent together with the file range after it.
-		return c.tls.encrypt(b)
+		return s.tls.encrypt(b)
 	}
 	for piece := range slices.Chunk(b, max(pieceSize, 1)) {
-		if err := c.tls.encrypt(piece); err != nil {
+		if err := s.tls.encrypt(piece); err != nil {
 			return err
 		}
-		if err := c.sendTLSRecords(); err != nil {
+		if err := s.sendTLSRecords(); err != nil {
 			return err
 		}
 	}
@@ -194,21 +199,21 @@ func (c *Conn) writeTLS(b []byte, more bool, pieceSize int) error {
 
 // tryWriteTLS is tryWrite for a TLS connection. Encryption cannot be undone, so it reports either all bytes
 // as written or none. After it has reported none, the next write must begin with the same bytes.
-func (c *Conn) tryWriteTLS(pieces ...[]byte) int {
+func (s *stream) tryWriteTLS(pieces ...[]byte) int {
 	size := 0
 	for _, b := range pieces {
 		size += len(b)
 	}
-	if c.raw == nil || size > maxShortReplyBytes {
+	if s.raw == nil || size > maxShortReplyBytes {
 		return 0
 	}
 	for _, b := range pieces {
-		if c.tls.encrypt(b) != nil {
+		if s.tls.encrypt(b) != nil {
 			return 0 // The next write fails in the same way.
 		}
 	}
-	if !c.trySendTLSRecords() {
-		c.tls.alreadyEncrypted = size
+	if !s.trySendTLSRecords() {
+		s.tls.alreadyEncrypted = size
 		return 0
 	}
 	return size
@@ -216,36 +221,36 @@ func (c *Conn) tryWriteTLS(pieces ...[]byte) int {
 
 // trySendTLSRecords writes as many encrypted records as the socket accepts without blocking, and reports
 // whether that was all of them.
-func (c *Conn) trySendTLSRecords() bool {
-	for r := &c.tls.unsent; ; r.free() {
+func (s *stream) trySendTLSRecords() bool {
+	for r := &s.tls.unsent; ; r.free() {
 		if r.buf == nil {
-			*r = c.tls.transport.takeEncrypted()
+			*r = s.tls.transport.takeEncrypted()
 			if r.buf == nil {
 				return true
 			}
 		}
-		r.bytes = r.bytes[c.tryWriteRaw(nil, nil, r.bytes):]
+		r.bytes = r.bytes[s.tryWriteRaw(nil, nil, r.bytes):]
 		if len(r.bytes) > 0 {
 			return false
 		}
 	}
 }
 
-func (c *Conn) sendTLSRecords() error {
-	for !c.trySendTLSRecords() {
-		if err := c.writeToNetConn(c.tls.unsent.bytes); err != nil {
+func (s *stream) sendTLSRecords() error {
+	for !s.trySendTLSRecords() {
+		if err := s.writeToNetConn(s.tls.unsent.bytes); err != nil {
 			return err
 		}
-		c.tls.unsent.free()
+		s.tls.unsent.free()
 	}
-	c.recordActivity()
+	s.recordActivity()
 	return nil
 }
 
 // closeTLS sends close_notify if the socket accepts it without blocking.
-func (c *Conn) closeTLS() {
-	if c.tls.transport.established && c.tls.unsent.buf == nil && c.tls.conn.CloseWrite() == nil {
-		c.trySendTLSRecords()
+func (s *stream) closeTLS() {
+	if s.tls.transport.established && s.tls.unsent.buf == nil && s.tls.conn.CloseWrite() == nil {
+		s.trySendTLSRecords()
 	}
-	c.tls.unsent.free()
+	s.tls.unsent.free()
 }

@@ -37,8 +37,8 @@ func (c *Conn) flushReplies() error {
 	if !isLong {
 		return c.writeReplies(out)
 	}
-	c.recordActivity()
-	began := c.lastActivityMs.Load()
+	c.stream.recordActivity()
+	began := c.stream.lastActivityMs.Load()
 	c.replier.beginLongSend()
 	err := c.writeReplies(out)
 	c.replier.endLongSend(c.srv.uptimeMs(time.Now()) - began)
@@ -51,7 +51,7 @@ func (c *Conn) writeReplies(o *ReplyWriter) error {
 	if len(o.files) > 0 {
 		// Restart the idle time. Otherwise the time that the fetch waited for records would count towards the
 		// deadline for sending its reply.
-		c.recordActivity()
+		c.stream.recordActivity()
 		c.outboundFiles.set(o.files)
 		defer c.outboundFiles.set(nil)
 	}
@@ -76,6 +76,23 @@ func (c *Conn) writeReplies(o *ReplyWriter) error {
 	}
 	c.countReplyBytes(total)
 	return nil
+}
+
+// write writes all of b. more hints that another write follows at once.
+func (c *Conn) write(b []byte, more bool) error {
+	if c.stream.usesTLS() {
+		return c.stream.writeTLS(b, more, c.replier.pieceSize(len(b)))
+	}
+	return c.stream.writePlain(b, more)
+}
+
+// sendFile sends a range of a file, with sendfile where that can be used.
+func (c *Conn) sendFile(f FileRange) error {
+	sent, err := c.stream.sendFile(f, c.SendsThrottledCopy)
+	if errors.Is(err, errCannotSendfile) {
+		return c.sendFileByCopy(f, sent)
+	}
+	return err
 }
 
 // sendFileByCopy sends a range of a file, starting at offset off within it, by reading it into memory. It is
