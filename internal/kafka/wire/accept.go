@@ -188,7 +188,10 @@ func (s *Server) newConn(l *listener, nc net.Conn, table *Table) *Conn {
 	}
 	c.Local = addrPort(nc.LocalAddr())
 	c.Remote = addrPort(nc.RemoteAddr())
-	c.initSecurity(l)
+	c.login.init(s, l.Security)
+	if c.login.requiresTLS() {
+		c.stream.requireTLS()
+	}
 	c.stream.initSendBuffer()
 	return c
 }

@@ -59,7 +59,7 @@ func (c *Conn) SetSoftware(name, version string) {
 func (c *Conn) updateIdentity() {
 	software := obs.Clip(c.Software) + " " + obs.Clip(c.SoftwareVersion)
 	c.accounting.meter.Identify(c.identity(), strings.TrimSpace(software))
-	if c.onBehalfOf != nil {
+	if c.login.onBehalfOf != nil {
 		c.accounting.meter.MarkAsNode()
 	}
 }
@@ -68,10 +68,10 @@ func (c *Conn) updateIdentity() {
 func (c *Conn) identity() traffic.Identity {
 	user, host := c.QuotaUser(), c.Remote.Addr()
 	switch {
-	case c.authDeadline.Load() != 0:
+	case c.login.isInProgress():
 		user = traffic.NotLoggedIn
-	case c.onBehalfOf != nil:
-		host = c.onBehalfOf.Host
+	case c.login.onBehalfOf != nil:
+		host = c.login.onBehalfOf.Host
 	}
 	return traffic.Identity{User: user, ClientID: c.clientID, Host: host.Unmap().String()}
 }

@@ -63,7 +63,7 @@ var sharesOf = [...]struct{ frames, replies, copies, decoding share }{
 // trafficOf classifies a request by its header.
 func (c *Conn) trafficOf(r *Request) trafficKind {
 	switch {
-	case r.api == nil, c.authDeadline.Load() != 0: // The API or the principal is not known.
+	case r.api == nil, c.login.isInProgress(): // The API or the principal is not known.
 		return otherTraffic
 	case c.table.isFromNode != nil && c.table.isFromNode(r):
 		return nodeTraffic

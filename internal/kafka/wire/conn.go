@@ -11,7 +11,6 @@ import (
 	"github.com/kalda/kalda/internal/format/principal"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/platform"
-	"github.com/kalda/kalda/internal/security/onbehalf"
 )
 
 // Conn is one client connection. Its goroutine (see serve) is always in one of these states:
@@ -40,11 +39,6 @@ type Conn struct {
 	table    *Table
 	priority priority
 
-	security     *Security    // nil on a PLAINTEXT listener
-	sasl         *saslSession // nil without SASL
-	maxFrame     int32        // the current size limit, which is lower until SASL has succeeded
-	authDeadline atomic.Int64 // when authentication times out, in uptimeMs; else 0
-
 	// These belong to the connection's goroutine. Another goroutine that resumes or answers a waiting request
 	// also uses some of them, such as traffic, replyEstimate and rawIO.
 	decodeMemory    reservation // for the decoded body of the current request
@@ -63,10 +57,10 @@ type Conn struct {
 	waiter     waiter
 	throttle   throttle
 	stream     stream
+	login      login
 	accounting accounting
 
-	onBehalfOf *onbehalf.Client // see Delegate
-	observed   *observedAPIs    // nil until the first request of an old version
+	observed *observedAPIs // nil until the first request of an old version
 
 	// Other packages keep their state for this connection here. This package does not read it.
 	AuthorizerCache any // the authorizer's cache of permissions

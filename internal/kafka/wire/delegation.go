@@ -16,22 +16,21 @@ const maxDelegatedMute = time.Second
 // Delegate makes the connection act for a user until it closes. It returns false if it already acts for one,
 // or has not authenticated. Principal and Remote remain those of the sender. Only a handler may call it.
 func (c *Conn) Delegate(user onbehalf.Client) bool {
-	awaitsLogin := c.sasl != nil && c.sasl.state != authenticated
-	if c.onBehalfOf != nil || awaitsLogin {
+	if !c.login.delegate(user) {
 		return false
 	}
-	c.onBehalfOf, c.AuthorizerCache = &user, nil
+	c.AuthorizerCache = nil
 	c.updateIdentity()
 	return true
 }
 
 // OnBehalfOf returns the user for whom the connection acts, or nil.
-func (c *Conn) OnBehalfOf() *onbehalf.Client { return c.onBehalfOf }
+func (c *Conn) OnBehalfOf() *onbehalf.Client { return c.login.onBehalfOf }
 
 // QuotaUser returns the name of the user whose quotas the connection's requests count against.
 func (c *Conn) QuotaUser() string {
-	if c.onBehalfOf != nil {
-		return c.onBehalfOf.Principal.Name
+	if c.login.onBehalfOf != nil {
+		return c.login.onBehalfOf.Principal.Name
 	}
 	return c.Principal.Name
 }

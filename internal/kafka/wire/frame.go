@@ -23,7 +23,7 @@ func (c *Conn) serveBufferedFrames() bool {
 			return true
 		}
 		size := int32(binary.BigEndian.Uint32(b))
-		if size < 0 || size > c.maxFrame || size == 0 && !c.awaitsBareToken() {
+		if !c.login.allowsFrameSize(size) {
 			return c.rejectFrameSize(size, b)
 		}
 		if len(b)-4 < int(size) {
@@ -68,14 +68,14 @@ func (c *Conn) rejectFrame(reason string) bool {
 // serveFrame serves one frame and waits until it is answered or its reply is deferred. It returns false if
 // the connection must close.
 func (c *Conn) serveFrame(frame []byte) bool {
-	if c.awaitsBareToken() || c.beginBareGSSAPI(frame) {
+	if c.login.awaitsBareToken() || c.beginBareGSSAPI(frame) {
 		return c.serveBareToken(frame)
 	}
 	r := c.req
 	if reason := c.parseHeader(r, frame); reason != "" {
 		return c.rejectFrame(reason)
 	}
-	if c.sasl != nil && !c.saslAllowsRequest(r) {
+	if c.login.sasl != nil && !c.saslAllowsRequest(r) {
 		return false
 	}
 	if r.api == nil {
@@ -88,7 +88,7 @@ func (c *Conn) serveFrame(frame []byte) bool {
 	if r.Version < r.api.Min && !c.admitOldVersion(r) {
 		return false
 	}
-	if c.onBehalfOf != nil && !isDelegable(r.Key) {
+	if c.login.onBehalfOf != nil && !isDelegable(r.Key) {
 		return c.rejectFrame(fmt.Sprintf("API %d cannot be sent on behalf of a user", r.Key))
 	}
 	maxBody := cmp.Or(r.api.MaxBody, c.srv.cfg.MaxBody)

@@ -39,6 +39,9 @@ const (
 )
 
 // saslSession is the state of a connection's SASL authentication. Only the connection's goroutine uses it.
+//
+// Invariant: unless the session is authenticated and has not expired, allows admits only the requests of the
+// login itself.
 type saslSession struct {
 	currentSecurity  func() *Security // called again to re-authenticate with current credentials
 	state            saslState
@@ -52,6 +55,80 @@ type saslSession struct {
 
 func (s *saslSession) isReauth() bool { return !s.reauthBegan.IsZero() }
 
+// allows reports whether a request that arrived at the given time may reach its handler. It counts the
+// ApiVersions requests that it allows before the handshake.
+func (s *saslSession) allows(r *Request, arrived time.Time) bool {
+	switch {
+	case r.Key == keySaslHandshake:
+		return true
+	case s.state == authenticated:
+		return s.expires.IsZero() || !arrived.After(s.expires)
+	case s.state == awaitAuthenticate:
+		return r.Key == keySaslAuthenticate
+	case s.state == awaitHandshake && r.Key == keyApiVersions:
+		if s.versionRequests < maxVersionRequests && len(r.Body) <= maxSmallBodyBytes {
+			s.versionRequests++
+			return true
+		}
+	}
+	return false
+}
+
+// mayReauth reports whether an authenticated session may begin a re-authentication at the given time.
+func (s *saslSession) mayReauth(at time.Time) bool {
+	return !s.expires.IsZero() && at.Sub(s.reauthBegan) >= minReauthInterval
+}
+
+func (s *saslSession) beginReauth(at time.Time) { s.reauthBegan = at }
+
+// begin starts the mechanism that a SaslHandshake request names, and fills in the response. An error means
+// that the authentication has failed.
+func (s *saslSession) begin(req *kmsg.SASLHandshakeRequest, resp *kmsg.SASLHandshakeResponse) error {
+	offered := s.currentSecurity().Mechanisms
+	for _, m := range offered {
+		resp.SupportedMechanisms = append(resp.SupportedMechanisms, m.Name)
+	}
+	switch i := slices.Index(resp.SupportedMechanisms, req.Mechanism); {
+	case req.Mechanism == "": // A Kalda tool or node without SASL credentials is probing the listener.
+		resp.ErrorCode = int16(kerr.UnsupportedSaslMechanism)
+		return errors.New("the client does not use SASL; this listener requires SASL, so check the client's security.protocol")
+	case i < 0:
+		resp.ErrorCode = int16(kerr.UnsupportedSaslMechanism)
+		return fmt.Errorf("the mechanism '%.20s' is not in sasl.enabled.mechanisms %v",
+			req.Mechanism, resp.SupportedMechanisms)
+	case s.isReauth() && req.Mechanism != s.mechanism.Name:
+		s.exchange = func([]byte) ([]byte, *sasl.Identity, error) {
+			return nil, nil, sasl.Rejectf("SASL mechanism '%s' requested by client is not supported for re-authentication of mechanism '%s'", req.Mechanism, s.mechanism.Name)
+		}
+	default:
+		s.mechanism, s.exchange = offered[i], offered[i].Start()
+	}
+	resp.ErrorCode, s.state = 0, awaitAuthenticate
+	if req.Version == 0 {
+		s.state = awaitBareToken
+	}
+	return nil
+}
+
+// beginWithoutHandshake starts GSSAPI with bare tokens, if the listener offers that mechanism.
+func (s *saslSession) beginWithoutHandshake() {
+	for _, m := range s.currentSecurity().Mechanisms {
+		if m.Name == "GSSAPI" {
+			s.mechanism, s.exchange, s.state = m, m.Start(), awaitBareToken
+			s.skippedHandshake = true
+		}
+	}
+}
+
+// establish ends a successful exchange. The session expires with the identity, or after the mechanism's
+// MaxSession if that is sooner.
+func (s *saslSession) establish(id *sasl.Identity) {
+	s.state, s.exchange, s.expires = authenticated, nil, id.Expires
+	if limit := s.mechanism.MaxSession; limit > 0 && (s.expires.IsZero() || limit < time.Until(s.expires)) {
+		s.expires = time.Now().Add(limit)
+	}
+}
+
 // SASLAPIs returns the table entries of SaslHandshake and SaslAuthenticate. Every listener has them, so that
 // a client that uses SASL by mistake gets an error that says so.
 func SASLAPIs() []API {
@@ -64,20 +141,14 @@ func SASLAPIs() []API {
 // saslAllowsRequest reports whether the state of the SASL session lets a request reach its handler. If it
 // does not, the connection closes.
 func (c *Conn) saslAllowsRequest(r *Request) bool {
-	s := c.sasl
+	s := c.login.sasl
 	switch {
-	case r.Key == keySaslHandshake, r.Key == keySaslAuthenticate && s.state == awaitAuthenticate:
-		return true
-	case s.state == authenticated && (s.expires.IsZero() || !c.reader.lastReadTime.After(s.expires)):
+	case s.allows(r, c.reader.lastReadTime):
 		return true
 	case s.state == authenticated:
-		c.security.Metrics.Expired.Inc()
+		c.login.security.Metrics.Expired.Inc()
 		c.closeReason = "the SASL session of " + c.Principal.String() + " expired without re-authentication"
 		return false
-	case r.Key == keyApiVersions && s.state == awaitHandshake && s.versionRequests < maxVersionRequests &&
-		len(r.Body) <= maxSmallBodyBytes:
-		s.versionRequests++
-		return true
 	case s.state == awaitAuthenticate:
 		c.failSASL(fmt.Errorf("unexpected %s request during authentication", kmsg.NameForKey(r.Key)))
 		replyIllegalState(r)
@@ -111,10 +182,10 @@ func replyIllegalState(r *Request) {
 // failSASL counts a failed authentication, waits for Security.FailureDelay, and makes the connection close
 // after the current request.
 func (c *Conn) failSASL(err error) {
-	if c.sasl.isReauth() {
-		c.security.Metrics.ReauthFailed.Inc()
+	if c.login.sasl.isReauth() {
+		c.login.security.Metrics.ReauthFailed.Inc()
 	} else {
-		c.security.Metrics.Failed.Inc()
+		c.login.security.Metrics.Failed.Inc()
 	}
 	c.closeReason = "SASL authentication failed: " + err.Error()
 	c.accounting.meter.Refused(kerr.SaslAuthenticationFailed)
@@ -127,50 +198,24 @@ func serveSaslHandshake(r *Request) {
 		return
 	}
 	resp.ErrorCode = int16(kerr.IllegalSaslState)
-	switch s := c.sasl; {
+	var err error
+	switch s := c.login.sasl; {
 	case s == nil && req.Mechanism == "": // This is a probe, which only asks whether the listener uses SASL.
 	case s == nil:
 		c.srv.limitedLog.Warn("the client uses SASL, and this listener does not; check its security.protocol",
 			"remote", c.Remote, "listener", c.Listener, "client", c.clientID)
 	case s.state == awaitHandshake:
-		c.beginExchange(req, resp)
+		err = s.begin(req, resp)
 	case s.state != authenticated:
-		c.failSASL(errors.New("unexpected SaslHandshake request during authentication"))
-	case !s.expires.IsZero() && c.reader.lastReadTime.Sub(s.reauthBegan) >= minReauthInterval:
-		s.reauthBegan, c.maxFrame = c.reader.lastReadTime, min(c.maxFrame, c.security.MaxFrameBeforeAuth)
-		c.authDeadline.Store(c.srv.uptimeMs(time.Now().Add(c.security.AuthTimeout)))
-		c.beginExchange(req, resp)
+		err = errors.New("unexpected SaslHandshake request during authentication")
+	case s.mayReauth(c.reader.lastReadTime):
+		c.login.beginReauth(c.srv, c.reader.lastReadTime)
+		err = s.begin(req, resp)
+	}
+	if err != nil {
+		c.failSASL(err)
 	}
 	r.Reply(resp)
-}
-
-// beginExchange starts the mechanism that a SaslHandshake request names, and fills in the response.
-func (c *Conn) beginExchange(req *kmsg.SASLHandshakeRequest, resp *kmsg.SASLHandshakeResponse) {
-	s, offered := c.sasl, c.sasl.currentSecurity().Mechanisms
-	for _, m := range offered {
-		resp.SupportedMechanisms = append(resp.SupportedMechanisms, m.Name)
-	}
-	switch i := slices.Index(resp.SupportedMechanisms, req.Mechanism); {
-	case req.Mechanism == "": // A Kalda tool or node without SASL credentials is probing the listener.
-		resp.ErrorCode = int16(kerr.UnsupportedSaslMechanism)
-		c.failSASL(errors.New("the client does not use SASL; this listener requires SASL, so check the client's security.protocol"))
-		return
-	case i < 0:
-		resp.ErrorCode = int16(kerr.UnsupportedSaslMechanism)
-		c.failSASL(fmt.Errorf("the mechanism '%.20s' is not in sasl.enabled.mechanisms %v",
-			req.Mechanism, resp.SupportedMechanisms))
-		return
-	case s.isReauth() && req.Mechanism != s.mechanism.Name:
-		s.exchange = func([]byte) ([]byte, *sasl.Identity, error) {
-			return nil, nil, sasl.Rejectf("SASL mechanism '%s' requested by client is not supported for re-authentication of mechanism '%s'", req.Mechanism, s.mechanism.Name)
-		}
-	default:
-		s.mechanism, s.exchange = offered[i], offered[i].Start()
-	}
-	resp.ErrorCode, s.state = 0, awaitAuthenticate
-	if req.Version == 0 {
-		s.state = awaitBareToken
-	}
 }
 
 func serveSaslAuthenticate(r *Request) {
@@ -188,14 +233,13 @@ func serveSaslAuthenticate(r *Request) {
 		return
 	}
 	var err error
-	if c.sasl == nil || c.sasl.state != awaitAuthenticate {
+	if s := c.login.sasl; s == nil || s.state != awaitAuthenticate {
 		resp.ErrorCode = int16(kerr.IllegalSaslState)
 		resp.ErrorMessage = new("SaslAuthenticate request received after successful authentication")
 	} else if resp.SASLAuthBytes, err = c.stepExchange(message, r.Version > 0); err != nil {
-		resp.ErrorCode, resp.ErrorMessage = int16(kerr.SaslAuthenticationFailed),
-			new(c.sasl.clientErrorMessage(err))
-	} else if c.sasl.state == authenticated && !c.sasl.expires.IsZero() {
-		resp.SessionLifetimeMillis = max(time.Until(c.sasl.expires).Round(time.Millisecond).Milliseconds(), 1)
+		resp.ErrorCode, resp.ErrorMessage = int16(kerr.SaslAuthenticationFailed), new(s.clientErrorMessage(err))
+	} else if s.state == authenticated && !s.expires.IsZero() {
+		resp.SessionLifetimeMillis = max(time.Until(s.expires).Round(time.Millisecond).Milliseconds(), 1)
 	}
 	r.Reply(resp)
 }
@@ -208,7 +252,7 @@ func (c *Conn) serveBareToken(message []byte) bool {
 		o := c.replier.writer()
 		o.B = append(binary.BigEndian.AppendUint32(o.B, uint32(len(reply))), reply...)
 	}
-	if c.sasl.skippedHandshake && c.sasl.state == authenticated {
+	if c.login.sasl.skippedHandshake && c.login.sasl.state == authenticated {
 		c.table.oldClients.Observe(c, c.clientID, "GSSAPI without SaslHandshake")
 	}
 	return err == nil
@@ -219,27 +263,19 @@ func (c *Conn) serveBareToken(message []byte) bool {
 // The clients of Kafka 0.9 log in this way, which Kafka 4.0 removed together with the old request versions.
 func (c *Conn) beginBareGSSAPI(frame []byte) bool {
 	const initialContextToken = 0x60 // RFC 2743, section 3.1
-	s := c.sasl
+	s := c.login.sasl
 	if s == nil || s.state != awaitHandshake || frame[0] != initialContextToken || !c.table.servesOldVersions() {
 		return false
 	}
-	for _, m := range s.currentSecurity().Mechanisms {
-		if m.Name == "GSSAPI" {
-			s.mechanism, s.exchange, s.state = m, m.Start(), awaitBareToken
-			s.skippedHandshake = true
-		}
-	}
-	return c.awaitsBareToken()
+	s.beginWithoutHandshake()
+	return c.login.awaitsBareToken()
 }
-
-// awaitsBareToken reports whether the next frame is a SASL message without a request header.
-func (c *Conn) awaitsBareToken() bool { return c.sasl != nil && c.sasl.state == awaitBareToken }
 
 // stepExchange passes a client's message to the mechanism and returns the mechanism's reply. If that
 // completes the exchange, it establishes the session or fails the connection. supportsReauth means that the
 // client's protocol version can be told the session's lifetime.
 func (c *Conn) stepExchange(message []byte, supportsReauth bool) ([]byte, error) {
-	s := c.sasl
+	s := c.login.sasl
 	reply, id, err := s.exchange(slices.Clone(message))
 	if err == nil && id != nil && s.isReauth() && id.User != c.Principal.Name {
 		err = sasl.Rejectf("Cannot change principals during re-authentication from User.%s: User.%s",
@@ -256,15 +292,12 @@ func (c *Conn) stepExchange(message []byte, supportsReauth bool) ([]byte, error)
 }
 
 func (c *Conn) establishSession(id *sasl.Identity, supportsReauth bool) {
-	s, metrics := c.sasl, c.security.Metrics
-	c.Principal, c.maxFrame = principal.User(id.User), c.srv.cfg.MaxFrame
+	s, metrics := c.login.sasl, c.login.security.Metrics
+	c.Principal = principal.User(id.User)
 	c.Principal.TokenAuthenticated = id.DelegationToken
-	c.authDeadline.Store(0)
+	c.login.succeed(c.srv)
 	c.updateIdentity()
-	s.state, s.exchange, s.expires = authenticated, nil, id.Expires
-	if limit := s.mechanism.MaxSession; limit > 0 && (s.expires.IsZero() || limit < time.Until(s.expires)) {
-		s.expires = time.Now().Add(limit)
-	}
+	s.establish(id)
 	if s.isReauth() {
 		metrics.Reauthenticated.Inc()
 	} else {

@@ -41,28 +41,11 @@ type AuthMetrics struct {
 	WithoutReauth, Expired, TimedOut obs.Counter
 }
 
-// initSecurity prepares a new connection for the authentication that its listener requires.
-func (c *Conn) initSecurity(l *listener) {
-	c.maxFrame = c.srv.cfg.MaxFrame
-	if l.Security == nil {
-		return
-	}
-	c.security = l.Security()
-	c.authDeadline.Store(c.srv.uptimeMs(time.Now().Add(c.security.AuthTimeout)))
-	if c.security.TLS != nil {
-		c.stream.requireTLS()
-	}
-	if len(c.security.Mechanisms) > 0 {
-		c.sasl, c.maxFrame = &saslSession{currentSecurity: l.Security},
-			min(c.maxFrame, c.security.MaxFrameBeforeAuth)
-	}
-}
-
 // startTLS runs the handshake and, on a listener without SASL, identifies the client by its certificate. It
 // returns false if the connection must close.
 func (c *Conn) startTLS() bool {
-	err := c.stream.handshakeTLS(c.security.TLS)
-	if err == nil && c.sasl == nil {
+	err := c.stream.handshakeTLS(c.login.security.TLS)
+	if err == nil && c.login.sasl == nil {
 		err = c.identifyByCertificate()
 	}
 	if err == nil {
@@ -74,7 +57,7 @@ func (c *Conn) startTLS() bool {
 		c.logDisconnect(io.EOF) // This is not a failure: health checks connect and leave at once.
 		return false
 	}
-	c.security.Metrics.Failed.Inc()
+	c.login.security.Metrics.Failed.Inc()
 	c.srv.limitedLog.Warn("TLS handshake failed", "remote", c.Remote, "listener", c.Listener, "error", err)
 	c.sleepAfterAuthFailure()
 	return false
@@ -82,28 +65,28 @@ func (c *Conn) startTLS() bool {
 
 func (c *Conn) identifyByCertificate() error {
 	if chain := c.stream.tls.conn.ConnectionState().PeerCertificates; len(chain) > 0 {
-		user, err := c.security.CertificateUser(chain[0])
+		user, err := c.login.security.CertificateUser(chain[0])
 		if err != nil {
 			return err
 		}
 		c.Principal = principal.User(user)
 	}
-	c.authDeadline.Store(0)
-	c.security.Metrics.Succeeded.Inc()
+	c.login.succeed(c.srv)
+	c.login.security.Metrics.Succeeded.Inc()
 	return nil
 }
 
 func (c *Conn) sleepAfterAuthFailure() {
-	c.authDeadline.Store(0)
-	clock.Sleep(c.srv.stop, c.security.FailureDelay)
+	c.login.fail()
+	clock.Sleep(c.srv.stop, c.login.security.FailureDelay)
 }
 
 // closeIfAuthTimedOut closes the connection if it is still authenticating at its deadline. The close is
 // logged at debug level only, because it is routine: controllers open connections to brokers and send nothing
 // on them, in order to notice when a broker dies.
 func (c *Conn) closeIfAuthTimedOut(now int64) {
-	if deadline := c.authDeadline.Load(); deadline > 0 && now > deadline && !c.closing.Load() {
-		c.security.Metrics.TimedOut.Inc()
+	if c.login.isOverdue(now) && !c.closing.Load() {
+		c.login.security.Metrics.TimedOut.Inc()
 		c.srv.cfg.Log.Debug("closing a connection that did not authenticate in time", "remote", c.Remote)
 		c.kill()
 	}
@@ -111,15 +94,16 @@ func (c *Conn) closeIfAuthTimedOut(now int64) {
 
 // rejectFrameSize rejects a frame whose size is out of range. b begins with the frame.
 func (c *Conn) rejectFrameSize(size int32, b []byte) bool {
+	limit := c.login.maxFrame
 	switch {
 	case !c.stream.usesTLS() && !c.reader.sawFrame && tlsinfo.LooksLikeTLS(b):
 		_ = c.stream.writeToNetConn([]byte(tlsinfo.MismatchAlert))
 		return c.rejectFrame("the client uses TLS, and this listener does not; check its security.protocol")
-	case size <= c.maxFrame:
+	case size <= limit:
 		return c.rejectFrame(fmt.Sprintf("frame of %d bytes is too short for a Kafka request", size))
-	case c.maxFrame < c.srv.cfg.MaxFrame:
+	case limit < c.srv.cfg.MaxFrame:
 		return c.rejectFrame(fmt.Sprintf(
-			"frame of %d bytes is too large before authentication (sasl.server.max.receive.size is %d)", size, c.maxFrame))
+			"frame of %d bytes is too large before authentication (sasl.server.max.receive.size is %d)", size, limit))
 	}
-	return c.rejectFrame(fmt.Sprintf("frame of %d bytes is too large (socket.request.max.bytes is %d)", size, c.maxFrame))
+	return c.rejectFrame(fmt.Sprintf("frame of %d bytes is too large (socket.request.max.bytes is %d)", size, limit))
 }

@@ -76,7 +76,7 @@ func (t *throttle) mayLog(now time.Time) bool {
 // once and tells the client to wait. If the client sends more requests anyway, they are not served until then
 // (KIP-219). Mute must be called before the reply is finished.
 func (r *Request) Mute(d time.Duration) {
-	if r.Conn.onBehalfOf != nil {
+	if r.Conn.login.onBehalfOf != nil {
 		d = min(d, maxDelegatedMute)
 	}
 	if d > 0 {

@@ -628,9 +628,10 @@ func FuzzServeBufferedFrames(f *testing.F) {
 		nc, client := net.Pipe()
 		client.Close()
 		defer nc.Close()
-		c := &Conn{srv: s, maxFrame: s.cfg.MaxFrame, table: table, req: new(Request)}
+		c := &Conn{srv: s, table: table, req: new(Request)}
 		c.wakeup.init()
 		c.stream.init(s, nc)
+		c.login.init(s, nil)
 		c.reader.init(s)
 		c.replier.init(&s.budget)
 		r := &c.reader
