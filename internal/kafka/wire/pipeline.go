@@ -43,8 +43,10 @@ type deferredEntry struct {
 // sent, so one that is due waits for all earlier ones.
 //
 // Whichever goroutine finds the first reply due becomes the sender, and stays the sender until the head of
-// the queue is no longer due. There is at most one sender at a time. While the pipeline is not empty, no
-// other goroutine writes to the socket.
+// the queue is no longer due.
+//
+// Invariant: there is at most one sender at a time. While the pipeline is not empty, no other goroutine
+// writes to the socket.
 type pipeline struct {
 	count         atomic.Int32 // replies not yet written
 	retainedBytes atomic.Int64 // bytes of memory that those replies hold
@@ -66,28 +68,134 @@ func (p *pipeline) hasRoom() bool {
 	return p.count.Load() < maxDeferred && p.retainedBytes.Load() < maxDeferredBytes
 }
 
+// deadlineHandler is what the pipeline's timer calls. It is an interface and not a function, because passing
+// a method as a function would allocate for every reply.
+type deadlineHandler interface{ sendDueReplies() }
+
+// reserve counts a reply that the caller is about to push, and which holds that many bytes of memory. It
+// returns the reservation for the reply's entry.
+func (p *pipeline) reserve(b *budget, retained int) (memory reservation) {
+	b.forceAcquire(&memory, perConnection, retained)
+	p.retainedBytes.Add(int64(retained))
+	p.count.Add(1)
+	return memory
+}
+
+func (p *pipeline) push(entry *deferredEntry) {
+	p.mu.Lock()
+	p.queue = append(p.queue, *entry)
+	p.mu.Unlock()
+}
+
+// becomeSender makes the caller the sender if there is none and a reply is due. It reports whether it did.
+func (p *pipeline) becomeSender(closing *atomic.Bool, onDeadline deadlineHandler) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.hasSender { // The current sender checks the queue again before it stops.
+		return false
+	}
+	p.hasSender = p.countDue(closing, onDeadline) > 0
+	return p.hasSender
+}
+
+// takeDue moves the replies that are due from the queue to writing. If there are none, it returns false and
+// the caller stops being the sender.
+func (p *pipeline) takeDue(closing *atomic.Bool, onDeadline deadlineHandler) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	n := p.countDue(closing, onDeadline)
+	p.writing = append(p.writing[:0], p.queue[:n]...)
+	p.queue = slices.Delete(p.queue, 0, n)
+	p.hasSender = n > 0
+	return p.hasSender
+}
+
+// countDue returns how many replies at the head of the queue are due. It also makes sure that onDeadline is
+// called no later than the deadline of the first reply that is not. The caller holds mu.
+func (p *pipeline) countDue(closing *atomic.Bool, onDeadline deadlineHandler) int {
+	for i := range p.queue {
+		d := &p.queue[i]
+		if d.reply.Ready() || closing.Load() {
+			continue
+		}
+		if !p.timerDeadline.IsZero() && !p.timerDeadline.After(d.deadline) {
+			// The timer is already set early enough. This is the common case, so a busy connection sets its timer only
+			// once per request timeout.
+			return i
+		}
+		if left := time.Until(d.deadline); left > 0 {
+			p.stopTimerLocked()
+			p.timer, p.timerDeadline = time.AfterFunc(left, onDeadline.sendDueReplies), d.deadline
+			return i
+		}
+	}
+	return len(p.queue)
+}
+
+func (p *pipeline) stopTimer() {
+	p.mu.Lock()
+	p.stopTimerLocked()
+	p.mu.Unlock()
+}
+
+func (p *pipeline) stopTimerLocked() {
+	if p.timer != nil {
+		p.timer.Stop()
+	}
+	p.timer, p.timerDeadline = nil, time.Time{}
+}
+
+// encode appends the replies that takeDue has taken to b, for a write to the given stream. It counts them as
+// answered at the time now. The caller is the sender.
+func (p *pipeline) encode(b []byte, to *stream, metrics *Metrics, now time.Time) []byte {
+	for i := range p.writing {
+		d, start := &p.writing[i], len(b)
+		to.observeReply(d.key)
+		b = d.reply.AppendBody(appendReplyHeader(b, d.key, d.version, d.correlationID))
+		binary.BigEndian.PutUint32(b[start:], uint32(len(b)-start-4))
+		if d.timer.Weight > 0 {
+			metrics.DeferredTime.ObserveN(now.Sub(d.timer.Since).Microseconds(), d.timer.Weight)
+		}
+		metrics.Requests[d.key].Answered(&d.timer, d.received, now.Sub(d.received))
+	}
+	return b
+}
+
+// setSenderBlocked records whether the sender waits for the client to read.
+func (p *pipeline) setSenderBlocked(blocked bool) { p.senderBlocked.Store(blocked) }
+
+// releaseSent releases the replies that the sender has written, and the buffer in which it encoded them. The
+// caller must then wake the connection's goroutine, which may be waiting for those replies.
+func (p *pipeline) releaseSent(b *budget, buf *buffer) {
+	retained := 0
+	for i := range p.writing {
+		p.writing[i].timer.SentAtOnce()
+		retained += p.writing[i].memory.bytes
+		b.release(&p.writing[i].memory)
+	}
+	clear(p.writing)
+	buf.free()
+	p.retainedBytes.Add(-int64(retained))
+	p.count.Add(-int32(len(p.writing)))
+}
+
 // Defer answers with a reply that is sent once it is ready, or at the deadline. Meanwhile the connection
 // continues to serve requests of Pipelined APIs. retained is roughly how many bytes of memory reply holds.
 // The goroutine that makes the reply ready must call Conn.SendReady.
 //
 // Only Serve and a parked request's resume function may call Defer. Body is invalid afterwards.
 func (r *Request) Defer(reply DeferredReply, deadline time.Time, retained int) {
-	c, p := r.Conn, &r.Conn.pipeline
+	c := r.Conn
 	if r.claimAnswer() != requestPending {
 		panic("wire: Defer of a request that is already answered")
 	}
 	if c.flushReplies() != nil {
 		c.kill()
 	}
-	var memory reservation
-	c.srv.budget.forceAcquire(&memory, perConnection, retained)
-	p.retainedBytes.Add(int64(retained))
-	p.count.Add(1)
+	memory := c.pipeline.reserve(&c.srv.budget, retained)
 	timer := r.takeTimer()
-	p.mu.Lock()
-	p.queue = append(p.queue,
-		deferredEntry{reply, r.Key, r.Version, r.CorrelationID, r.Received, deadline, memory, timer})
-	p.mu.Unlock()
+	c.pipeline.push(
+		&deferredEntry{reply, r.Key, r.Version, r.CorrelationID, r.Received, deadline, memory, timer})
 	c.SendReady()
 	c.awaitingReply.Store(false)
 	r.state.Store(requestAnswered)
@@ -106,59 +214,15 @@ func (c *Conn) MayRetainOptional() bool { return c.pipeline.retainedBytes.Load()
 // SendReady writes the deferred replies that are due (see pipeline), in one write on the caller's goroutine.
 // It never waits for the client. The caller must hold no lock that AppendBody takes.
 func (c *Conn) SendReady() {
-	if c.becomeSender() {
+	if c.pipeline.becomeSender(&c.closing, c) {
 		c.sendDeferred()
 	}
-}
-
-// becomeSender makes the caller the sender if there is none and a reply is due. It reports whether it did.
-func (c *Conn) becomeSender() bool {
-	p := &c.pipeline
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.hasSender { // The current sender checks the queue again before it stops.
-		return false
-	}
-	p.hasSender = c.countDue() > 0
-	return p.hasSender
-}
-
-// countDue returns how many replies at the head of the queue are due. It also makes sure that the timer fires
-// no later than the deadline of the first reply that is not. The caller holds pipeline.mu.
-func (c *Conn) countDue() int {
-	p := &c.pipeline
-	for i := range p.queue {
-		d := &p.queue[i]
-		if d.reply.Ready() || c.closing.Load() {
-			continue
-		}
-		if !p.timerDeadline.IsZero() && !p.timerDeadline.After(d.deadline) {
-			// The timer is already set early enough. This is the common case, so a busy connection sets its timer only
-			// once per request timeout.
-			return i
-		}
-		if left := time.Until(d.deadline); left > 0 {
-			p.stopTimer()
-			p.timer, p.timerDeadline = time.AfterFunc(left, c.sendDueReplies), d.deadline
-			return i
-		}
-	}
-	return len(p.queue)
-}
-
-func (p *pipeline) stopTimer() {
-	if p.timer != nil {
-		p.timer.Stop()
-	}
-	p.timer, p.timerDeadline = nil, time.Time{}
 }
 
 // sendDueReplies stops the deadline timer and sends the replies that are due. It is the timer's callback, and
 // is also called when the connection closes, which makes all replies due.
 func (c *Conn) sendDueReplies() {
-	c.pipeline.mu.Lock()
 	c.pipeline.stopTimer()
-	c.pipeline.mu.Unlock()
 	c.SendReady()
 }
 
@@ -166,69 +230,28 @@ func (c *Conn) sendDueReplies() {
 // everything at once, a new goroutine takes over as the sender. The caller must not block, because it may be
 // serving a follower's fetch, and a producer that reads slowly must not delay replication.
 func (c *Conn) sendDeferred() {
-	for c.takeDueReplies() {
+	for c.pipeline.takeDue(&c.closing, c) {
 		buf := newBuffer(smallBufferBytes)
-		out := c.encodeDueReplies(buf.b[:0])
+		now := time.Now()
+		out := c.pipeline.encode(buf.b[:0], &c.stream, c.srv.cfg.Metrics, now)
+		c.countReplyBytes(len(out))
+		c.stream.recordActivityAt(now)
 		if rest := out[c.stream.tryWrite(nil, nil, out):]; len(rest) > 0 {
 			c.srv.wg.Go(func() {
-				c.pipeline.senderBlocked.Store(true)
+				c.pipeline.setSenderBlocked(true)
 				if c.stream.writeFromOtherGoroutine(rest) != nil {
 					c.kill()
 				}
-				c.pipeline.senderBlocked.Store(false)
-				c.releaseSentReplies(buf)
+				c.pipeline.setSenderBlocked(false)
+				c.pipeline.releaseSent(&c.srv.budget, buf)
+				c.wakeup.signal()
 				c.sendDeferred()
 			})
 			return
 		}
-		c.releaseSentReplies(buf)
+		c.pipeline.releaseSent(&c.srv.budget, buf)
+		c.wakeup.signal()
 	}
-}
-
-// takeDueReplies moves the replies that are due from the queue to pipeline.writing. If there are none, it
-// returns false and the caller stops being the sender.
-func (c *Conn) takeDueReplies() bool {
-	p := &c.pipeline
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	n := c.countDue()
-	p.writing = append(p.writing[:0], p.queue[:n]...)
-	p.queue = slices.Delete(p.queue, 0, n)
-	p.hasSender = n > 0
-	return p.hasSender
-}
-
-func (c *Conn) encodeDueReplies(b []byte) []byte {
-	now, metrics := time.Now(), c.srv.cfg.Metrics
-	for i := range c.pipeline.writing {
-		d, start := &c.pipeline.writing[i], len(b)
-		c.stream.observeReply(d.key)
-		b = d.reply.AppendBody(appendReplyHeader(b, d.key, d.version, d.correlationID))
-		binary.BigEndian.PutUint32(b[start:], uint32(len(b)-start-4))
-		if d.timer.Weight > 0 {
-			metrics.DeferredTime.ObserveN(now.Sub(d.timer.Since).Microseconds(), d.timer.Weight)
-		}
-		metrics.Requests[d.key].Answered(&d.timer, d.received, now.Sub(d.received))
-	}
-	c.countReplyBytes(len(b))
-	c.stream.recordActivityAt(now)
-	return b
-}
-
-// releaseSentReplies releases the memory of the replies in pipeline.writing, and wakes the connection's
-// goroutine, which may be waiting for them.
-func (c *Conn) releaseSentReplies(buf *buffer) {
-	p, retained := &c.pipeline, 0
-	for i := range p.writing {
-		p.writing[i].timer.SentAtOnce()
-		retained += p.writing[i].memory.bytes
-		c.srv.budget.release(&p.writing[i].memory)
-	}
-	clear(p.writing)
-	buf.free()
-	p.retainedBytes.Add(-int64(retained))
-	p.count.Add(-int32(len(p.writing)))
-	c.wakeup.signal()
 }
 
 // canServeNow reports whether the request in frame can be served now. A request of a Pipelined API waits only
