@@ -8,6 +8,9 @@ import (
 )
 
 // accounting ties a connection to Config.Clients. Only the connection's goroutine changes it.
+//
+// Invariant: the pending requests all have the same client id, and reach the meter before it is given
+// another.
 type accounting struct {
 	meter    *traffic.Meter // set once, before the first request is served; nil on a controller listener
 	clientID string         // under which meter counts
@@ -24,14 +27,27 @@ func (c *Conn) countRequest(r *Request) {
 	}
 	switch {
 	case c.replier.traffic == nodeTraffic:
-		a.isNode = true
-		a.meter.Exclude()
+		a.excludeAsNode()
 	case a.meter == nil:
-		a.meter = c.srv.cfg.Clients.Open(c.identity())
+		a.open(c.srv.cfg.Clients, c.identity())
 	case a.clientID != r.ClientID:
 		a.flush()
 		c.updateIdentity()
 	}
+	a.add(r)
+}
+
+// open creates the meter, before the first request is counted.
+func (a *accounting) open(ledger *traffic.Ledger, id traffic.Identity) { a.meter = ledger.Open(id) }
+
+// excludeAsNode records that another node uses the connection.
+func (a *accounting) excludeAsNode() {
+	a.isNode = true
+	a.meter.Exclude()
+}
+
+// add counts r as pending. If its client id differs from the last one, the caller has called flush.
+func (a *accounting) add(r *Request) {
 	a.clientID = r.ClientID
 	a.pending.Requests++
 	a.pending.BytesIn += int64(r.Size) + 4

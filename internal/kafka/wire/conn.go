@@ -13,7 +13,8 @@ import (
 	"github.com/kalda/kalda/internal/platform"
 )
 
-// Conn is one client connection. Its goroutine (see serve) is always in one of these states:
+// Conn is one client connection. Its parts hold most of its state, and its methods take requests through
+// those parts. Its goroutine (see serve) is always in one of these states:
 //
 //   - Handshaking. On a TLS listener it first completes the TLS handshake. SASL follows as ordinary requests,
 //     which saslAllowsRequest restricts until the client has authenticated.
@@ -22,10 +23,10 @@ import (
 //   - Waiting for an answer. A handler has returned without answering, and awaitingReply is set. The
 //     goroutine serves no other request, but it reads if it can, to notice when the client leaves.
 //   - Waiting for deferred replies. The next request or write must follow replies that are still in the
-//     pipeline (the queue of deferred replies). This sets awaitingReply too.
+//     pipeline. This sets awaitingReply too.
 //   - Waiting for memory. Its reservation is in the queue of a share, and waitsForMemory is set.
-//   - Writing. It sends the replies that have collected in out.
-//   - Throttled. The client has exceeded a quota, and throttled is set until the delay is over.
+//   - Writing. It sends the replies that have collected in the replier.
+//   - Throttled. The client has exceeded a quota, and the goroutine waits until the delay is over.
 //   - Closing. Any goroutine can set closing, through kill. That ends every read, write and wait above, after
 //     which the goroutine releases its memory and closes the socket.
 type Conn struct {
@@ -35,34 +36,42 @@ type Conn struct {
 	Principal                 principal.Principal // anonymous until the client authenticates
 	Software, SoftwareVersion string              // set by ApiVersions v3+
 
+	// These never change.
 	srv      *Server
-	table    *Table
-	priority priority
+	table    *Table   // the APIs that the connection serves
+	priority priority // its rank when max.connections is reached
 
-	// These belong to the connection's goroutine. Another goroutine that resumes or answers a waiting request
-	// also uses some of them, such as traffic, replyEstimate and rawIO.
-	decodeMemory    reservation // for the decoded body of the current request
-	req             *Request    // what the next frame is parsed into
-	clientID        string      // of the last request, kept to avoid an allocation for each
-	lastRequestTime time.Time   // when the last request arrived
+	// Each part changes its own fields, and its comment says which goroutines may use it.
+	stream        stream         // the socket and TLS
+	login         login          // the progress of authentication
+	reader        reader         // the bytes that have been read but not served
+	waiter        waiter         // the request whose handler has returned without answering
+	replier       replier        // the replies that have not been written
+	pipeline      pipeline       // the deferred replies
+	outboundFiles filesInTransit // the ranges of files that are being sent
+	throttle      throttle       // the delay that a quota has imposed
+	accounting    accounting     // the client's traffic
+	wakeup        wakeup         // how other goroutines wake the connection's goroutine
 
-	// These belong to the goroutine that is answering the current request, and at all other times to the
-	// connection's goroutine.
-	closeReason string // if not empty, the connection closes and logs this reason
+	// These belong to the connection's goroutine.
+	req             *Request      // what the next frame is parsed into
+	clientID        string        // of the last request, kept to avoid an allocation for each
+	lastRequestTime time.Time     // when the last request arrived
+	decodeMemory    reservation   // for the decoded body of the current request
+	observed        *observedAPIs // the old requests that were reported lately; nil until the first one
+	onClose         func()        // called when the connection closes; nil unless a handler has set it
+	onHangUp        func()        // called when the client stops sending, and nil afterwards
 
-	pipeline   pipeline
-	wakeup     wakeup
-	reader     reader
-	replier    replier
-	waiter     waiter
-	throttle   throttle
-	stream     stream
-	login      login
-	accounting accounting
+	// If closeReason is not empty, the connection closes and logs it. It belongs to the goroutine that is
+	// answering the current request, and at all other times to the connection's goroutine.
+	closeReason string
 
-	observed *observedAPIs // nil until the first request of an old version
+	// These show other goroutines, such as the deadline checker, which of the states above it is in.
+	awaitingReply  atomic.Bool // it waits for an answer or for deferred replies
+	waitsForMemory atomic.Bool // it waits in the queue of a share
+	closing        atomic.Bool // it has ended or must end; this is never cleared
 
-	// Other packages keep their state for this connection here. This package does not read it.
+	// Other packages keep their state for this connection here.
 	AuthorizerCache any // the authorizer's cache of permissions
 	// AuditorState belongs to the Auditor.
 	AuditorState   any
@@ -75,23 +84,6 @@ type Conn struct {
 	FetchWithheldSince time.Time
 	// FetchWidth and ProduceWidth select the pooled requests that those handlers use.
 	FetchWidth, ProduceWidth RequestWidth
-
-	onClose  func()
-	onHangUp func()
-
-	// These describe the request that waits for its answer; see await.go.
-	// See Request.ResumeOnNextRequest.
-
-	// Other goroutines use these to find out what the connection's goroutine is doing, and to wake it.
-	awaitingReply  atomic.Bool // it waits for an answer or for deferred replies
-	waitsForMemory atomic.Bool
-	closing        atomic.Bool
-
-	// The deadline checker (Server.enforceDeadlines) reads these.
-	outboundFiles filesInTransit
-
-	// separatedReplies counts the requests from the latest read whose handlers asked to send their reply in a
-	// later write than the earlier replies. See MaySeparateReply.
 }
 
 // Table returns the APIs that this connection's listener serves.

@@ -8,6 +8,20 @@
 // complete requests among them one after another, and sends their replies in one write. The comment on [Conn]
 // lists the states that a connection passes through.
 //
+// The methods of Conn take a request through these parts, each of which owns its state and names its
+// invariant:
+//
+//   - The stream (socket.go, tls.go) reads and writes the socket, through TLS if the listener has it.
+//   - The login (login.go, sasl.go) tracks authentication, and limits a client that has not completed it.
+//   - The reader (reader.go) buffers the bytes that have arrived, until they form a complete request.
+//   - The waiter (waiter.go) holds a request that has no answer yet, and lets one goroutine at a time
+//     resume it.
+//   - The replier (replier.go) collects replies for the next write, and holds their memory.
+//   - The pipeline (pipeline.go) queues deferred replies, and chooses the goroutine that sends them.
+//   - The throttle (throttle.go) holds the delay that a quota has imposed.
+//   - The accounting (accounting.go) counts the client's traffic.
+//   - The wakeup (wakeup.go) lets other goroutines end a wait of the connection's goroutine.
+//
 // # Reply ordering
 //
 // Kafka's clients require replies in the order of their requests. A handler answers in one of three ways, and
