@@ -201,7 +201,7 @@ func namesTopics(r *Request) bool {
 		return r.Body[0] != 0 // The null array means all topics.
 	}
 	count := int32(binary.BigEndian.Uint32(r.Body))
-	return count > 0 || count == 0 && r.Version > 0
+	return count > 0 || (count == 0 && r.Version > 0) // In version 0, the empty array means all topics.
 }
 
 // learnReplySize updates the estimates with the n bytes that a finished reply required. The estimate for a

@@ -109,7 +109,8 @@ func (t *Table) ForController() *Table {
 func NewTable(apis ...API) *Table {
 	t := new(Table)
 	for _, a := range apis {
-		if a.Key < 0 || a.Key > maxAPIKey || t.apis[a.Key] != nil || a.Serve == nil || a.Min > a.Max {
+		isNewKey := a.Key >= 0 && a.Key <= maxAPIKey && t.apis[a.Key] == nil
+		if !isNewKey || a.Serve == nil || a.Min > a.Max {
 			panic(fmt.Sprintf("wire: API %d is repeated or out of range, or has no handler or no versions", a.Key))
 		}
 		if a.Access == nil {
@@ -130,7 +131,7 @@ func (t *Table) find(key, version int16) *API {
 	if a == nil || version > a.Max {
 		return nil
 	}
-	if version >= a.Min || version >= 0 && t.hasOldVersions(key) {
+	if version >= a.Min || (version >= 0 && t.hasOldVersions(key)) {
 		return a
 	}
 	return nil

@@ -65,7 +65,9 @@ func (b *budget) contention() (c contention) {
 	for s := produceFrames; s < shareCount; s++ {
 		c[s] = b.queueLength(s) > 0
 		// A request waits for one of the shares for frames only because readAhead was full.
-		c[readAhead] = c[readAhead] || c[s] && s <= nodeFrames
+		if c[s] && s <= nodeFrames {
+			c[readAhead] = true
+		}
 	}
 	return c
 }
@@ -150,12 +152,19 @@ func (c *Conn) missedRequestDeadline(now int64) string {
 }
 
 // isIdle reports whether no bytes were read or written for Config.MaxIdle, although the connection was not
-// waiting for the node. A request that waits for its answer counts as waiting for the node only as long as
-// the connection would notice that the client has left. Otherwise a fetch, which can wait for days, would
-// keep the connection of a departed client open.
+// waiting for the node.
 func (c *Conn) isIdle(now int64) bool {
-	awaitsReply := c.awaitingReply.Load() && !c.waiter.cannotDetectClose.Load() || c.HasDeferred()
-	waitsForNode := c.waitsForMemory.Load() || c.throttle.isWaiting() ||
-		awaitsReply && !c.pipeline.senderBlocked.Load()
-	return !waitsForNode && c.srv.cfg.MaxIdle > 0 && c.stream.idleTime(now) > c.srv.cfg.MaxIdle
+	return !c.waitsForNode() && c.srv.cfg.MaxIdle > 0 && c.stream.idleTime(now) > c.srv.cfg.MaxIdle
+}
+
+// waitsForNode reports whether the node, and not the client, is the reason that no bytes move. A request that
+// waits for its answer counts only as long as the connection would notice that the client has left.
+// Otherwise a fetch, which can wait for days, would keep the connection of a departed client open.
+func (c *Conn) waitsForNode() bool {
+	awaitsAnswer := c.awaitingReply.Load() && !c.waiter.cannotDetectClose.Load()
+	awaitsReply := awaitsAnswer || c.HasDeferred()
+	if c.waitsForMemory.Load() || c.throttle.isWaiting() {
+		return true
+	}
+	return awaitsReply && !c.pipeline.senderBlocked.Load()
 }
