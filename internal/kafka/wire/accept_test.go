@@ -52,7 +52,7 @@ func TestNodesEvictClientsAtMaxConnections(t *testing.T) {
 		secondFollower.touch()
 		voter.touch()
 		if n := f.Connections(); n > 4 { // A listener that is already in Accept takes one more.
-			t.Errorf("%d connections", n)
+			t.Errorf("Connections() = %d; want at most 4", n)
 		}
 	})
 }
@@ -76,12 +76,12 @@ func TestWaitingClientsAreAcceptedWhenDescriptorsReturn(t *testing.T) {
 		waiting := f.dial()
 		time.Sleep(2 * time.Second)
 		if n := f.Connections(); n != 1 {
-			t.Fatalf("%d connections", n)
+			t.Fatalf("Connections() = %d; want 1", n)
 		}
 		free.Store(2)
 		time.Sleep(2 * time.Second)
 		if n := f.Connections(); n != 2 {
-			t.Fatalf("%d connections after a descriptor was freed", n)
+			t.Fatalf("Connections() = %d after a descriptor was freed; want 2", n)
 		}
 		waiting.touch()
 	})

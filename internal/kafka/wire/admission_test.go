@@ -158,7 +158,7 @@ func TestSlowConsumersKeepWorkingAndStarveNoOtherClient(t *testing.T) {
 			c := f.dialWithoutDeadline()
 			consumers.Go(func() {
 				if err := c.consumeSlowly(&stop); err != nil {
-					t.Errorf("slow consumer %d: %v", i, err)
+					t.Errorf("consumer %d: consumeSlowly() = %v; want nil", i, err)
 				}
 			})
 			time.Sleep(100 * time.Millisecond)
@@ -182,10 +182,10 @@ func TestSlowConsumersKeepWorkingAndStarveNoOtherClient(t *testing.T) {
 			t.Error("a fast consumer of many partitions is queued behind slow ones")
 		}
 		if fast.readReply(1); time.Since(began) > contendedFetchBytes/(64<<10)*time.Second {
-			t.Errorf("the fast consumer waited for %v", time.Since(began))
+			t.Errorf("the fast consumer waited for %v; want at most the time of one slow reply", time.Since(began))
 		}
 		if used := f.MemoryUsed(); used > testBudget {
-			t.Errorf("%d bytes used", used)
+			t.Errorf("MemoryUsed() = %d; want at most %d", used, testBudget)
 		}
 		stop.Store(true)
 		consumers.Wait()
@@ -228,11 +228,12 @@ func TestWaitingRequestsHoldNoQueuedShare(t *testing.T) {
 			f.sendInBackground(requests)
 		}
 		if len(f.unanswered) != 3 || len(f.deferred) != 1+maxDeferred {
-			t.Errorf("%d requests are parked and %d deferred", len(f.unanswered), len(f.deferred))
+			t.Errorf("%d requests are parked and %d deferred; want 3 and %d",
+				len(f.unanswered), len(f.deferred), 1+maxDeferred)
 		}
 		for s := produceFrames; s < shareCount; s++ {
 			if n := f.budget.shares[s].used.Load(); n != 0 {
-				t.Errorf("%d bytes of share %d are held", n, s)
+				t.Errorf("%d bytes of share %d are held; want 0", n, s)
 			}
 		}
 	})
@@ -245,7 +246,7 @@ func TestPartialFramesHoldMemoryOnlyForWhatArrived(t *testing.T) {
 			f.sendInBackground(zeroFrame(0, 1<<20)[:sent])
 		}
 		if used := f.MemoryUsed(); used > clients*2*sent {
-			t.Errorf("%d bytes used", used)
+			t.Errorf("MemoryUsed() = %d; want at most %d", used, clients*2*sent)
 		}
 	})
 }
@@ -294,7 +295,7 @@ func TestFastProducersOvertakeStalledUploads(t *testing.T) {
 		synctest.Wait()
 		for range 3 {
 			if waited := fast.roundTrip(request); waited > 0 {
-				t.Errorf("the producer waited for %v", waited)
+				t.Errorf("roundTrip() of the fast producer took %v; want 0", waited)
 			}
 		}
 	})
@@ -312,7 +313,7 @@ func TestMetadataOfNamedTopicsOvertakesASlowListing(t *testing.T) {
 			t.Errorf("%d listings of all topics wait, want 1", n)
 		}
 		if waited := f.dialWithoutDeadline().roundTrip(frame(3, 12, 1, named.AppendTo(nil))); waited > 0 {
-			t.Errorf("the request for one topic waited for %v", waited)
+			t.Errorf("roundTrip() for one topic took %v; want 0", waited)
 		}
 	})
 }
@@ -328,7 +329,7 @@ func TestManyProducersShareLittleMemory(t *testing.T) {
 					c.send(piece)
 					time.Sleep(time.Millisecond)
 					if used := f.MemoryUsed(); used > testBudget/4+20*smallBufferBytes {
-						t.Errorf("%d bytes used", used)
+						t.Errorf("MemoryUsed() = %d; want at most a quarter of the budget and the small buffers", used)
 					}
 				}
 				c.readReply(1)

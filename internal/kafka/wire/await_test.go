@@ -119,7 +119,7 @@ func startParkingServer(t testing.TB) (*parkingHandler, *Server) {
 		close(h.stop)
 		h.wg.Wait()
 		if n := s.MemoryUsed(); n != 0 {
-			t.Errorf("%d bytes of memory were not released", n)
+			t.Errorf("MemoryUsed() = %d after Shutdown; want 0", n)
 		}
 	})
 	return h, s
@@ -168,6 +168,6 @@ func TestHalfClosedClientsAreAnswered(t *testing.T) {
 	c.send(parkingRequest(7, 100, 200))
 	_ = nc.(*net.TCPConn).CloseWrite()
 	if got := c.readReply(7); len(got) != 100 {
-		t.Errorf("reply of %d bytes", len(got))
+		t.Errorf("readReply() returned %d bytes; want 100", len(got))
 	}
 }

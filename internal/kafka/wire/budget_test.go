@@ -238,6 +238,6 @@ func TestSharesAddUpToTheBudget(t *testing.T) {
 		sum += b.shares[s].capacity
 	}
 	if sum != modelLimit {
-		t.Errorf("the shares have %d of %d bytes", sum, modelLimit)
+		t.Errorf("init() gave the shares %d bytes; want %d", sum, modelLimit)
 	}
 }

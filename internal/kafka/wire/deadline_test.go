@@ -132,7 +132,7 @@ func TestUnreadListingsAreBounded(t *testing.T) {
 			clients = append(clients, f.sendInBackground(slices.Concat(request, request)))
 		}
 		if n := f.budget.queueLength(otherReplies); n != len(clients)-1 {
-			t.Errorf("%d of %d requests wait", n, len(clients))
+			t.Errorf("queueLength() = %d with %d clients; want all but one to wait", n, len(clients))
 		}
 		for range 2 {
 			for _, c := range clients {
@@ -153,7 +153,7 @@ func TestStalledFramesEndAtTheIdleTimeout(t *testing.T) {
 		f.sendInBackground(frame(3, 1, 1, metadataBody(5000))) // It waits for the node, so it is not idle.
 		time.Sleep(f.cfg.MaxIdle + 2*time.Second)
 		if open, closed := f.Connections(), f.cfg.Metrics.IdleClosed.Load(); open != 1 || closed != 2 {
-			t.Errorf("%d connections are open, and %d were closed as idle", open, closed)
+			t.Errorf("Connections() = %d, IdleClosed = %d; want 1 and 2", open, closed)
 		}
 	})
 }

@@ -30,7 +30,7 @@ func callsDuringSASL(t testing.TB) (calls []recordedCall) {
 		}
 		var c recordedCall
 		if _, err := fmt.Sscanf(line, "%d %d %x %x", &c.key, &c.version, &c.request, &c.response); err != nil {
-			t.Fatal(line, err)
+			t.Fatalf("Sscanf(%q) = %v; want a key, a version, a request and a response", line, err)
 		}
 		calls = append(calls, c)
 	}
@@ -95,7 +95,7 @@ func TestEveryVersionOfEveryAPIHasAnErrorResponse(t *testing.T) {
 			got := errorsIn(t, key, version, ErrorResponse(req, kerr.IllegalSaslState).AppendTo(nil))
 			// Before v3, DescribeLogDirs has error codes only for directories, and its request names no directories.
 			if want := key != int16(kmsg.DescribeLogDirs) || version >= 3; strings.Contains(got, "34") != want {
-				t.Errorf("%s v%d: %s", kmsg.NameForKey(key), version, got)
+				t.Errorf("ErrorResponse(%s v%d) has %s; want code 34 among them: %t", kmsg.NameForKey(key), version, got, want)
 			}
 		}
 	}

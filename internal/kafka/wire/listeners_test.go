@@ -18,7 +18,7 @@ func TestResumeRetriesAListenerWhosePortWasInUse(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := f.Resume(); !errors.Is(err, platform.ErrAddrInUse) {
-			t.Fatalf("resuming while the port is in use: %v", err)
+			t.Fatalf("Resume() while the port is in use = %v; want ErrAddrInUse", err)
 		}
 		f.dialListener("BROKERS").touch()
 		if err := errors.Join(occupant.Close(), f.Resume()); err != nil {

@@ -59,7 +59,7 @@ func TestOldVersions_NeedALogin(t *testing.T) {
 		c := f.dial()
 		c.send(frame(0, 2, 1, nil))
 		if reply, _ := io.ReadAll(c); len(reply) > 0 || len(old.observed) > 0 {
-			t.Errorf("got %q, and %d observations", reply, len(old.observed))
+			t.Errorf("Produce v2 before the login got %q, and %d observations; want no reply and none", reply, len(old.observed))
 		}
 	})
 }

@@ -32,7 +32,7 @@ func TestOverloadServesClientsAndReleasesAllMemory(t *testing.T) {
 				switch i % 3 {
 				case 0:
 					if err := c.sendGrowingRequests(rnd, 4); err != nil {
-						t.Errorf("client %d of seed %d: %v", i, seed, err)
+						t.Errorf("client %d of seed %d: sendGrowingRequests() = %v; want nil", i, seed, err)
 					}
 				case 1:
 					_ = c.sendGrowingRequests(rnd, rnd.IntN(3))
@@ -57,7 +57,7 @@ func TestOverloadServesClientsAndReleasesAllMemory(t *testing.T) {
 		}
 		f.mu.Unlock()
 		if n := f.MemoryUsed(); n != 0 || f.budget.contention() != (contention{}) {
-			t.Errorf("seed %d: %d bytes used, queues %v", seed, n, f.budget.contention())
+			t.Errorf("seed %d: MemoryUsed() = %d, contention() = %v; want 0 and no queue", seed, n, f.budget.contention())
 		}
 	})
 }

@@ -68,7 +68,7 @@ func TestPipelineKeepsTheOrderOfMixedRequests(t *testing.T) {
 		c.send(frames)
 		for i := range int32(requests) {
 			if got := c.readReply(i); string(got) != "ok" {
-				t.Fatalf("reply %d is %q", i, got)
+				t.Fatalf("readReply(%d) = %q; want ok", i, got)
 			}
 		}
 		completers.Wait()
@@ -108,7 +108,7 @@ func TestDeferredRepliesTimeOutOnAHalfClosedConnection(t *testing.T) {
 		_ = c.Conn.(halfCloser).CloseWrite()
 		for i, want := range []time.Duration{deferTimeout, deferTimeout * 3 / 2} {
 			if got := c.readReply(int32(i)); string(got) != "timed out" || time.Since(start) != want {
-				t.Errorf("reply %d is %q after %v", i, got, time.Since(start))
+				t.Errorf("readReply(%d) = %q after %v; want a timeout after %v", i, got, time.Since(start), want)
 			}
 		}
 	})
@@ -122,12 +122,12 @@ func TestSendReadyDoesNotWaitForTheClient(t *testing.T) {
 		replies[0].complete(long)
 		replies[1].complete(long)
 		if got := c.readReply(1); len(got) != len(long) {
-			t.Errorf("got %d bytes, want %d", len(got), len(long))
+			t.Errorf("readReply() returned %d bytes; want %d", len(got), len(long))
 		}
 		f.Shutdown(context.Background())
 		for i, d := range replies {
 			if n := d.encoded.Load(); n != 1 {
-				t.Errorf("reply %d was encoded %d times", i, n)
+				t.Errorf("AppendBody of reply %d was called %d times; want once", i, n)
 			}
 		}
 	})

@@ -12,7 +12,8 @@ func TestRequestPool_KeepsWideRequestsFromNarrowConnections(t *testing.T) {
 		for i, need := range needs {
 			r := pool.Get(&widths[i])
 			if r.room/2 > max(need, narrowRequest) {
-				t.Fatalf("a connection with %d partitions got room for %d", need, r.room)
+				t.Fatalf("Get() for a connection with %d partitions has room for %d; want at most twice %d",
+					need, r.room, max(need, narrowRequest))
 			}
 			if need > narrowRequest && r.room >= need {
 				reused++

@@ -27,7 +27,7 @@ func TestTLSRepliesSurviveAFullSocket(t *testing.T) {
 			r.End(o)
 		}
 		if !bytes.Equal(c.readReply(i), body(i)) {
-			t.Fatalf("reply %d is damaged", i)
+			t.Fatalf("readReply(%d) returned other bytes; want those that the handler gave", i)
 		}
 	}
 }

@@ -66,7 +66,7 @@ func (c *client) handshake(version int16, mechanism string) kerr.Code {
 func (c *client) login(mechanism, message string) *kmsg.SASLAuthenticateResponse {
 	c.t.Helper()
 	if code := c.handshake(1, mechanism); code != kerr.None {
-		c.t.Fatal(code)
+		c.t.Fatalf("SaslHandshake(%s) = %v; want no error", mechanism, code)
 	}
 	c.send(requestFrame(&kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: []byte(message)}))
 	resp := &kmsg.SASLAuthenticateResponse{Version: 1}
@@ -78,8 +78,9 @@ func (c *client) login(mechanism, message string) *kmsg.SASLAuthenticateResponse
 
 func (c *client) echo(size int) {
 	c.t.Helper()
-	if c.send(frame(keyEcho, 0, 2, make([]byte, size))); len(c.readReply(2)) != size {
-		c.t.Error("wrong echo")
+	c.send(frame(keyEcho, 0, 2, make([]byte, size)))
+	if got := len(c.readReply(2)); got != size {
+		c.t.Errorf("the echo has %d bytes; want %d", got, size)
 	}
 }
 
@@ -105,7 +106,7 @@ func TestNothingIsServedBeforeAuthentication(t *testing.T) {
 			}
 		}
 		if f.wantClosed(f.dial(), ""); f.auth.TimedOut.Load() != 1 || f.auth.Failed.Load() != 7 {
-			t.Errorf("%d timeouts, %d failures", f.auth.TimedOut.Load(), f.auth.Failed.Load())
+			t.Errorf("TimedOut = %d, Failed = %d; want 1 and 7", f.auth.TimedOut.Load(), f.auth.Failed.Load())
 		}
 	})
 }
@@ -135,12 +136,12 @@ func TestKerberosClientsOfKafka09NeedNoHandshake(t *testing.T) {
 			c := f.dial()
 			c.send([]byte("\x00\x00\x00\x0b\x60 a ticket."))
 			if reply, _ := io.ReadAll(io.LimitReader(c, 4)); len(reply) != want {
-				t.Fatalf("admitted=%t: got %q", admitted, reply)
+				t.Fatalf("admitted=%t: a bare GSSAPI token got %q; want %d bytes", admitted, reply, want)
 			}
 			if admitted {
 				c.echo(100)
 				if got := <-old.observed; got != "a: GSSAPI without SaslHandshake" {
-					t.Errorf("observed %q", got)
+					t.Errorf("Observe was told %q; want GSSAPI without SaslHandshake by user a", got)
 				}
 			}
 		})
@@ -152,7 +153,7 @@ func TestSessionsExpireUnlessRenewed(t *testing.T) {
 		c := f.dial()
 		for range 3 {
 			if resp := c.login("PLAIN", "\x00alice\x00a"); resp.SessionLifetimeMillis != 60_000 {
-				t.Fatalf("%+v", resp)
+				t.Fatalf("login() = %+v; want a session lifetime of 60000 ms", resp)
 			}
 			time.Sleep(sessionLifetime - time.Second)
 			c.echo(5000)
@@ -164,7 +165,8 @@ func TestSessionsExpireUnlessRenewed(t *testing.T) {
 		c.send(frame(keyEcho, 0, 2, nil))
 		f.wantClosed(c, "User:alice expired")
 		if m := f.auth; m.Succeeded.Load() != 1 || m.Reauthenticated.Load() != 3 || m.Expired.Load() != 1 {
-			t.Errorf("%+v", m)
+			t.Errorf("Succeeded = %d, Reauthenticated = %d, Expired = %d; want 1, 3 and 1",
+				m.Succeeded.Load(), m.Reauthenticated.Load(), m.Expired.Load())
 		}
 	})
 }
@@ -204,7 +206,7 @@ func TestFailedReauthenticationClosesAfterTheDelay(t *testing.T) {
 			resp := c.login(second[0], second[1])
 			if kerr.Code(resp.ErrorCode) != kerr.SaslAuthenticationFailed ||
 				!strings.Contains(*resp.ErrorMessage, want) || time.Since(began) != time.Second {
-				t.Errorf("got %+v after %v, want %q", resp, time.Since(began), want)
+				t.Errorf("login() = %+v after %v; want the failure %q after 1s", resp, time.Since(began), want)
 			}
 			f.wantClosed(c, want)
 		}

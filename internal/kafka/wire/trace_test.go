@@ -37,12 +37,13 @@ func TestWaitsAreTimedInTheirPhase(t *testing.T) {
 		} {
 			for phase, want := range seconds {
 				if h := &m.Requests[key].Phases[phase]; h.Count() != 1 || math.Round(float64(h.Sum())/1e6) != want {
-					t.Errorf("API %d, phase %d: %d observations of %d us", key, phase, h.Count(), h.Sum())
+					t.Errorf("API %d, phase %d has %d observations of %d us; want one of %v s",
+						key, phase, h.Count(), h.Sum(), want)
 				}
 			}
 		}
 		if m.QuotaWaits.Load() != 1 || m.DeferredTime.Sum() != 4e6 {
-			t.Errorf("%d waits for a quota; deferred for %d us", m.QuotaWaits.Load(), m.DeferredTime.Sum())
+			t.Errorf("QuotaWaits = %d, DeferredTime = %d us; want 1 and 4 s", m.QuotaWaits.Load(), m.DeferredTime.Sum())
 		}
 		for _, want := range []string{`its quota" client=test`, `api=Heartbeat error=FENCED_INSTANCE_ID cause="another member`} {
 			if !strings.Contains(f.logs.String(), want) {
@@ -90,7 +91,7 @@ func tracedProduce(gap time.Duration) func() {
 
 func TestTracingDoesNotAllocate(t *testing.T) {
 	if n := testing.AllocsPerRun(100, tracedProduce(time.Second)); n != 0 {
-		t.Errorf("%v allocations", n)
+		t.Errorf("serveRequest() made %v allocations; want 0", n)
 	}
 }
 

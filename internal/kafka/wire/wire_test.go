@@ -113,10 +113,10 @@ func startServer(t testing.TB, cfg Config) *fixture {
 		defer cancel()
 		s.Shutdown(ctx)
 		if n := s.Connections(); n != 0 {
-			t.Errorf("%d connections after the shutdown", n)
+			t.Errorf("Connections() = %d after Shutdown; want 0", n)
 		}
 		if n := s.MemoryUsed(); n != 0 {
-			t.Errorf("%d bytes of memory were not released", n)
+			t.Errorf("MemoryUsed() = %d after Shutdown; want 0", n)
 		}
 	})
 	return f
@@ -282,13 +282,13 @@ func TestRepliesKeepTheOrderOfRequests(t *testing.T) {
 	go c.Write(all)
 	for i := range int32(300) {
 		if got := c.readReply(i); len(got) != int(i*i%5000)+1 {
-			t.Fatalf("reply %d has %d bytes", i, len(got))
+			t.Fatalf("readReply(%d) returned %d bytes; want %d", i, len(got), i*i%5000+1)
 		}
 		if i%50 == 49 {
 			r := <-f.unanswered
 			go r.ReplyRaw(func(b []byte) []byte { return append(b, "parked"...) })
 			if got := c.readReply(1000 + i); string(got) != "parked" {
-				t.Fatalf("parked reply %q", got)
+				t.Fatalf("readReply(%d) = %q; want parked", 1000+i, got)
 			}
 		}
 	}
@@ -301,7 +301,7 @@ func TestFramesOfAllSizes(t *testing.T) {
 		for i := range int32(3) {
 			go c.Write(frame(0, 3, i, make([]byte, n)))
 			if got := c.readReply(i); int(binary.BigEndian.Uint32(got)) != n {
-				t.Fatalf("body of %d bytes arrived as %v", n, got)
+				t.Fatalf("the handler got a body of %d bytes; want %d", binary.BigEndian.Uint32(got), n)
 			}
 		}
 		c.Close()
@@ -313,7 +313,7 @@ func TestNoReplySendsNothing(t *testing.T) {
 	c := f.dial()
 	c.send(append(frame(keyNoReply, 0, 1, nil), frame(keyEcho, 0, 2, []byte("x"))...))
 	if got := c.readReply(2); string(got) != "x" {
-		t.Fatalf("%q", got)
+		t.Fatalf("readReply(2) = %q; want x", got)
 	}
 }
 
@@ -323,7 +323,7 @@ func TestAParkedRequestIsResumedAtItsDeadline(t *testing.T) {
 	for i := range int32(3) {
 		c.send(frame(keyParkUntilDeadline, 0, i, nil))
 		if got := c.readReply(i); string(got) != "late" {
-			t.Fatalf("%q", got)
+			t.Fatalf("readReply(%d) = %q; want late", i, got)
 		}
 	}
 }
@@ -396,7 +396,7 @@ func TestMalformedInputClosesTheConnection(t *testing.T) {
 			conn := f.dial()
 			conn.send(append(frame(keyEcho, 0, 7, []byte("before")), c.in...))
 			if got := conn.readReply(7); string(got) != "before" {
-				t.Fatalf("the request before it got %q", got)
+				t.Fatalf("the request before it got %q; want its echo", got)
 			}
 			f.wantClosed(conn, c.reason)
 		})
@@ -420,7 +420,7 @@ func TestApiVersionsAnswersUnknownVersions(t *testing.T) {
 		}
 		c.send(b)
 		if got := c.readReply(3); string(got) != "\x00\x23\x00\x00\x00\x01\x00\x12\x00\x00\x00\x04" {
-			t.Fatalf("version %d: %q", v, got)
+			t.Fatalf("ApiVersions v%d = %q; want UNSUPPORTED_VERSION with the range v0 to v4", v, got)
 		}
 	}
 	for v := int16(0); v <= 4; v++ {
@@ -518,7 +518,7 @@ func TestShutdownClosesAClientThatDoesNotRead(t *testing.T) {
 		}
 		f.Shutdown(ctx)
 		if n := f.Connections(); n != 0 {
-			t.Errorf("%d connections are left", n)
+			t.Errorf("Connections() = %d after Shutdown; want 0", n)
 		}
 	}
 	t.Run("at drainTimeout", func(t *testing.T) {
@@ -543,7 +543,7 @@ func TestSecondAnswerIsDropped(t *testing.T) {
 	first.ReplyRaw(say("stray"))
 	second.ReplyRaw(say("two"))
 	if got := c.readReply(2); string(got) != "two" {
-		t.Fatalf("%q", got)
+		t.Fatalf("readReply(2) = %q; want two", got)
 	}
 }
 
@@ -562,7 +562,7 @@ func TestNoAllocationPerRequest(t *testing.T) {
 	}
 	round()
 	if n := testing.AllocsPerRun(500, round); n > allocBudget {
-		t.Errorf("%v allocations a request", n)
+		t.Errorf("a request made %v allocations; want at most %v", n, allocBudget)
 	}
 }
 
@@ -593,10 +593,10 @@ func TestIdleConnectionsAreSmall(t *testing.T) {
 	}
 	waitUntil(t, "all buffers are released", func() bool { return f.MemoryUsed() == 0 })
 	if after := measure(); after > before+conns*bytesPerConn {
-		t.Errorf("%d bytes a connection", (after-before)/conns)
+		t.Errorf("an idle connection takes %d bytes; want at most %d", (after-before)/conns, bytesPerConn)
 	}
 	if used := f.MemoryUsed(); used > 0 {
-		t.Errorf("%d bytes of buffers held", used)
+		t.Errorf("MemoryUsed() = %d with idle connections; want 0", used)
 	}
 }
 
@@ -604,10 +604,10 @@ func TestSizeClasses(t *testing.T) {
 	for n := 1; n < 300<<20; n = n*9/8 + 1 {
 		class, size := sizeClassOf(n)
 		if size < n || class >= sizeClassCount || (n > largeBufferBytes && size > n+n/4+1) {
-			t.Fatalf("%d bytes: class %d of %d", n, class, size)
+			t.Fatalf("sizeClassOf(%d) = %d, %d; want a valid class that fits and wastes at most a quarter", n, class, size)
 		}
 		if c, s := sizeClassOf(size); c != class || s != size {
-			t.Fatalf("class %d has %d bytes, but that size maps to another class", class, size)
+			t.Fatalf("sizeClassOf(%d) = %d, %d; want %d, %d", size, c, s, class, size)
 		}
 	}
 }
