@@ -194,8 +194,8 @@ func (r *Request) Defer(reply DeferredReply, deadline time.Time, retained int) {
 	}
 	memory := c.pipeline.reserve(&c.srv.budget, retained)
 	timer := r.takeTimer()
-	c.pipeline.push(
-		&deferredEntry{reply, r.Key, r.Version, r.CorrelationID, r.Received, deadline, memory, timer})
+	entry := deferredEntry{reply, r.Key, r.Version, r.CorrelationID, r.Received, deadline, memory, timer}
+	c.pipeline.push(&entry)
 	c.SendReady()
 	c.awaitingReply.Store(false)
 	r.state.Store(requestAnswered)

@@ -237,7 +237,8 @@ func serveSaslAuthenticate(r *Request) {
 		resp.ErrorCode = int16(kerr.IllegalSaslState)
 		resp.ErrorMessage = new("SaslAuthenticate request received after successful authentication")
 	} else if resp.SASLAuthBytes, err = c.stepExchange(message, r.Version > 0); err != nil {
-		resp.ErrorCode, resp.ErrorMessage = int16(kerr.SaslAuthenticationFailed), new(s.clientErrorMessage(err))
+		resp.ErrorCode = int16(kerr.SaslAuthenticationFailed)
+		resp.ErrorMessage = new(s.clientErrorMessage(err))
 	} else if s.state == authenticated && !s.expires.IsZero() {
 		resp.SessionLifetimeMillis = max(time.Until(s.expires).Round(time.Millisecond).Milliseconds(), 1)
 	}
