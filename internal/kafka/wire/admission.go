@@ -21,7 +21,7 @@ const (
 	// default max.request.size.
 	largeFrameThreshold = 2 << 20
 	// maxFastUploadTime is the longest time that a frame may take to arrive and still count as fast. See
-	// recordUploadSpeed.
+	// reader.recordCompleteFrame.
 	maxFastUploadTime = time.Second
 	// maxShortReplyBytes is the size of the longest reply that needs no reservation: 64 KiB of records and their
 	// headers.
@@ -63,7 +63,7 @@ var sharesOf = [...]struct{ frames, replies, copies, decoding share }{
 // trafficOf classifies a request by its header.
 func (c *Conn) trafficOf(r *Request) trafficKind {
 	switch {
-	case r.api == nil, c.authDeadline.Load() != 0: // The API or the principal is not known.
+	case r.api == nil, c.login.isInProgress(): // The API or the principal is not known.
 		return otherTraffic
 	case c.table.isFromNode != nil && c.table.isFromNode(r):
 		return nodeTraffic
@@ -104,24 +104,31 @@ func (c *Conn) frameShare(prefix []byte, size int) share {
 		return largeFrames
 	case kind == produceTraffic && size <= maxSmallFrameBytes:
 		return smallProduceFrames
-	case kind == produceTraffic && size <= 2*c.largestFastFrame:
+	case kind == produceTraffic && size <= 2*c.reader.largestFastFrame:
 		return fastProduceFrames
 	}
 	return sharesOf[kind].frames
 }
 
-// recordUploadSpeed records whether a complete frame arrived quickly. wasPartial means that the frame took
-// more than one read. A stalled or slow upload cannot be recognized in advance, so a connection may use the
-// share fastProduceFrames only after it has sent a frame quickly, and no longer after a single slow frame.
-// Time that the frame spent waiting for memory does not count.
-func (c *Conn) recordUploadSpeed(size int, wasPartial bool) {
-	frame := &c.inboundFrame
-	if wasPartial && c.srv.uptimeMs(c.lastReadTime)-frame.startMs.Load()-frame.memoryWaitMs.Load() >
-		maxFastUploadTime.Milliseconds() {
-		c.largestFastFrame = 0
-	} else {
-		c.largestFastFrame = max(c.largestFastFrame, size)
+// reserveWholeFrame waits until the reader has reserved enough memory for the whole of the partial frame. It
+// returns false if the connection closed first.
+func (c *Conn) reserveWholeFrame() bool {
+	began := c.srv.uptimeMs(time.Now())
+	// Deferred replies depend on other nodes, and a connection must not wait for another node while it holds a
+	// queued share. So it waits for those replies first.
+	for !c.canServeNow(c.reader.buffered()[4:]) {
+		c.waitForOneDeferredReply()
+		if c.closing.Load() {
+			return false
+		}
 	}
+	s := c.frameShare(c.reader.buffered(), c.reader.partialFrameSize)
+	memory, bytes := c.reader.beginMemoryWait()
+	ok := c.waitForMemory(memory, s, bytes)
+	c.reader.endMemoryWait()
+	c.stream.recordActivity()
+	c.reader.excusePause(began)
+	return ok
 }
 
 // waitForMemory reserves n bytes of a queued share (a share with a queue; see budget.go), and blocks the
@@ -139,13 +146,14 @@ func (c *Conn) waitForMemory(r *reservation, s share, n int) bool {
 	c.srv.limitedLog.Info("a request waits for memory that other requests and replies hold",
 		"client", obs.Clip(c.clientID), "remote", c.Remote, "bytes", n, "limit", b.shares[s].capacity)
 	c.waitsForMemory.Store(true)
-	c.blockedOnWakeup.Store(true)
-	b.acquire(r, s, n, c.srv.uptimeMs(time.Now())+slowReaderPenalty*c.lastSendDurationMs, c.wakeup)
+	c.wakeup.arm()
+	rank := c.srv.uptimeMs(time.Now()) + slowReaderPenalty*c.replier.lastLongSendMs
+	b.acquire(r, s, n, rank, c.wakeup.ch)
 	for !b.isHeld(r) && !c.closing.Load() {
-		<-c.wakeup
+		c.wakeup.wait()
 	}
-	c.blockedOnWakeup.Store(false)
-	c.recordActivity() // The node caused this wait, so it does not count as the client's idle time.
+	c.wakeup.disarm()
+	c.stream.recordActivity() // The node caused this wait, so it does not count as the client's idle time.
 	c.waitsForMemory.Store(false)
 	if c.closing.Load() {
 		b.release(r)
@@ -162,7 +170,7 @@ func (c *Conn) estimateReply(r *Request) int {
 	switch {
 	case c.table.isController:
 	case isFetch(r.Key): // In a fetch session the request is short, so the last reply predicts better.
-		n = max(fetchReplyFactor*len(r.Body), c.lastFetchReplySize)
+		n = max(fetchReplyFactor*len(r.Body), c.replier.lastFetchSize)
 	case isListing(r.Key):
 		n = int(c.srv.recentReplySize(r).Load())
 	}
@@ -193,14 +201,14 @@ func namesTopics(r *Request) bool {
 		return r.Body[0] != 0 // The null array means all topics.
 	}
 	count := int32(binary.BigEndian.Uint32(r.Body))
-	return count > 0 || count == 0 && r.Version > 0
+	return count > 0 || (count == 0 && r.Version > 0) // In version 0, the empty array means all topics.
 }
 
 // learnReplySize updates the estimates with the n bytes that a finished reply required. The estimate for a
 // listing rises at once, and falls by an eighth of the difference with each shorter reply.
 func (c *Conn) learnReplySize(r *Request, n int) {
 	if isFetch(r.Key) {
-		c.lastFetchReplySize, c.refusedRecordBytes = max(n, c.refusedRecordBytes), 0
+		c.replier.learnFetchSize(n)
 		return
 	}
 	recent := c.srv.recentReplySize(r)
@@ -214,14 +222,7 @@ func (c *Conn) learnReplySize(r *Request, n int) {
 // reserveReply waits for the memory of the current request's reply. It returns false if the connection closed
 // first.
 func (c *Conn) reserveReply() bool {
-	return c.replyEstimate == 0 || c.waitForMemory(&c.replyMemory, sharesOf[c.traffic].replies, c.replyEstimate)
-}
-
-// tryReserveReply is like reserveReply, but returns false instead of waiting. It is for goroutines other than
-// the connection's, which must not block.
-func (c *Conn) tryReserveReply() bool {
-	return c.replyEstimate == 0 ||
-		c.srv.budget.tryAcquire(&c.replyMemory, sharesOf[c.traffic].replies, c.replyEstimate)
+	return !c.replier.needsReservation() || c.waitForMemory(c.replier.wantedReservation())
 }
 
 // MaxFetchBytes returns how many bytes of records a fetch that asks for limit may return. It lowers the limit
@@ -229,7 +230,7 @@ func (c *Conn) tryReserveReply() bool {
 // holds its reservation for seconds instead of minutes, so the connections that wait for the share are served
 // sooner.
 func (r *Request) MaxFetchBytes(limit int) int {
-	if c := r.Conn; c.replyEstimate > 0 && c.srv.budget.usageExceedsFraction(sharesOf[c.traffic].replies, 2) {
+	if r.Conn.replier.isContended() {
 		return min(limit, contendedFetchBytes)
 	}
 	return limit
@@ -238,29 +239,12 @@ func (r *Request) MaxFetchBytes(limit int) int {
 // MaxCopiedBytes returns how many bytes of records a reply may hold if the records cannot be sent from a
 // file. The limit is chosen so that ReplyWriter.Grow finds room in the share for copied records (clientCopies
 // or nodeCopies). The limit is at least 64 KiB, even if slow clients hold all of that share.
-func (c *Conn) MaxCopiedBytes() int {
-	const least, most = 64 << 10, 4 << 20
-	s := &c.srv.budget.shares[sharesOf[c.traffic].copies]
-	return int(min(max((s.capacity-s.used.Load())/3, least), most))
-}
+func (c *Conn) MaxCopiedBytes() int { return c.replier.maxCopiedBytes() }
 
 // ReserveRecords reports whether the reply to the current fetch may hold n bytes of records that cannot be
 // sent from a file. If not, the reply must leave them out, and the connection's next fetch queues for that
 // much memory. Otherwise each consumer could hold one whole batch beyond MaxCopiedBytes.
-func (c *Conn) ReserveRecords(n int) bool {
-	// Twice the estimate is allowed, so that a fetch which has queued is not refused for a few more bytes.
-	if n <= c.MaxCopiedBytes() || n <= 2*c.replyEstimate {
-		return true
-	}
-	var grant reservation
-	if !c.srv.budget.tryAcquire(&grant, sharesOf[c.traffic].replies, n) {
-		c.refusedRecordBytes = n
-		return false
-	}
-	c.srv.budget.release(&c.replyMemory)
-	c.replyMemory, c.replyEstimate = grant, n
-	return true
-}
+func (c *Conn) ReserveRecords(n int) bool { return c.replier.reserveRecords(n) }
 
 // reserveDecoding waits for the memory to decode a body. It returns false if the connection closed first.
 func (c *Conn) reserveDecoding(bodyBytes int) bool {
@@ -268,7 +252,7 @@ func (c *Conn) reserveDecoding(bodyBytes int) bool {
 		return true
 	}
 	c.srv.budget.release(&c.decodeMemory)
-	return c.waitForMemory(&c.decodeMemory, sharesOf[c.traffic].decoding, bodyBytes*decodeFactor)
+	return c.waitForMemory(&c.decodeMemory, sharesOf[c.replier.traffic].decoding, bodyBytes*decodeFactor)
 }
 
 // releaseRequestMemory releases the memory in queued shares that a request needed until its handler returned.
@@ -280,7 +264,5 @@ func (c *Conn) releaseRequestMemory(answered bool) {
 	} else {
 		c.srv.budget.release(&c.decodeMemory)
 	}
-	if c.readMemory.share.isQueued() { // Such a read buffer holds only the request that was just served.
-		c.releaseReadBuffer()
-	}
+	c.reader.releaseIfQueuedShare()
 }

@@ -3,10 +3,6 @@ package wire
 import (
 	"errors"
 	"io"
-	"os"
-	"time"
-
-	"github.com/kalda/kalda/internal/clock"
 )
 
 // This file handles a request whose handler has returned without answering it.
@@ -18,63 +14,49 @@ import (
 // woken to write only if the reply is long, contains ranges of files, or is not accepted by the socket at
 // once.
 
-// The values of Conn.resumeOwner, which ensures that the waiting request's resume function (the callback that
-// its handler passed to Request.Park) runs on one goroutine at a time.
-const (
-	ownedByConn  int32 = iota // only the connection's goroutine may run the function
-	ownedByNone               // the connection's goroutine waits; another may claim the right to run it
-	ownedByOther              // another goroutine has claimed that right
-)
-
 // waitForAnswer sends the earlier replies and then waits until r is answered. It returns false if the
 // connection closed.
 func (c *Conn) waitForAnswer(r *Request) bool {
-	// If the swap fails, another goroutine has begun to append the answer to c.out, so c.out must not be flushed
-	// now.
+	// If the swap fails, another goroutine has begun to append the answer to the replier, which must not be
+	// flushed now.
 	if r.state.CompareAndSwap(requestPending, requestFlushing) {
 		if c.flushReplies() != nil {
 			c.closing.Store(true)
 		}
-		c.trimReadBuffer()
+		c.reader.trim()
 		r.state.CompareAndSwap(requestFlushing, requestPending)
 	}
 	c.awaitingReply.Store(true)
-	c.waitingRequest = r
+	c.waiter.begin(r)
 	for r.state.Load() != requestAnswered {
-		if c.watchesNextRequest && !c.nextRequestWaits && c.readPos < c.writePos {
-			c.nextRequestWaits = true
-			c.resumeRequested.Store(true)
+		if !c.reader.isEmpty() {
+			c.waiter.noticeNextRequest()
 		}
-		c.resumeOwner.Store(ownedByNone)
+		c.waiter.offer()
 		c.waitForEvent(r)
-		c.reclaimResume()
-		switch {
-		case c.closing.Load():
+		c.waiter.reclaim(&c.wakeup)
+		if c.closing.Load() {
 			c.abandon(r)
 			return false
-		case c.resumeRequested.Swap(false) && r.resume != nil && r.state.Load() == requestPending &&
-			c.reserveReply():
+		}
+		if c.waiter.takeResumeRequest() && r.isParked() && c.reserveReply() {
 			c.runResume(r)
 		}
 	}
 	c.awaitingReply.Store(false)
-	c.cannotDetectClose.Store(false)
-	if r.resume != nil && c.parkTimer != nil {
-		c.parkTimer.Stop()
-	}
+	c.waiter.end()
 	if len(r.replyDuringFlush.B) > 0 {
-		c.ensureReplyBuffer()
-		c.out.moveFrom(&r.replyDuringFlush)
+		c.replier.writer().moveFrom(&r.replyDuringFlush)
 	}
 	return !c.closing.Load()
 }
 
 // runResume runs r's resume function, and releases the memory for the reply if r is still unanswered. The
-// caller has reserved that memory, and has the right to run the function (see Conn.resumeOwner).
+// caller has reserved that memory, and has the right to run the function (see waiter).
 func (c *Conn) runResume(r *Request) {
 	r.resume(r)
-	if c.replyEstimate > 0 && r.state.Load() == requestPending {
-		c.srv.budget.release(&c.replyMemory)
+	if c.replier.needsReservation() && r.state.Load() == requestPending {
+		c.replier.cancelReservation()
 	}
 }
 
@@ -82,25 +64,22 @@ func (c *Conn) runResume(r *Request) {
 // waits in a read if the read buffer is empty and the client can still send, and otherwise on the wakeup
 // channel.
 func (c *Conn) waitForEvent(r *Request) {
-	canRead := c.readPos == c.writePos && !c.readClosed
-	c.cannotDetectClose.Store(!canRead)
-	if canRead {
-		c.readingWhileWaiting.Store(true)
+	if c.waiter.tryBeginRead(c.reader.isEmpty()) {
 		state := r.state.Load()
-		if state == requestPending && !c.resumeRequested.Load() && !c.closing.Load() {
+		if state == requestPending && !c.waiter.resumeRequested.Load() && !c.closing.Load() {
 			c.readWhileWaiting()
 		}
-		c.readingWhileWaiting.Store(false)
+		c.waiter.endRead()
 		// In the state requestReplying, wait on the wakeup channel below. The replying goroutine will signal it.
 		if state != requestReplying {
 			return
 		}
 	}
-	c.blockedOnWakeup.Store(true)
-	if r.state.Load() != requestAnswered && !c.resumeRequested.Load() && !c.closing.Load() {
-		<-c.wakeup
+	c.wakeup.arm()
+	if r.state.Load() != requestAnswered && !c.waiter.resumeRequested.Load() && !c.closing.Load() {
+		c.wakeup.wait()
 	}
-	c.blockedOnWakeup.Store(false)
+	c.wakeup.disarm()
 }
 
 // readWhileWaiting reads what the client sends while its last request is still waiting.
@@ -108,28 +87,16 @@ func (c *Conn) readWhileWaiting() {
 	switch err := c.readMore(); {
 	case err == nil:
 	case errors.Is(err, io.EOF): // The client may still be waiting for the answer.
-		c.readClosed = true
+		c.waiter.noticeHangUp()
 		c.reportHangUp()
 	default:
 		c.closing.Store(true)
 	}
 }
 
-// reclaimResume gives the exclusive right to run the resume function back to the connection's goroutine. If
-// another goroutine is running the function, reclaimResume waits for the function to return.
-func (c *Conn) reclaimResume() {
-	for !c.resumeOwner.CompareAndSwap(ownedByNone, ownedByConn) {
-		c.blockedOnWakeup.Store(true)
-		if c.resumeOwner.Load() == ownedByOther {
-			<-c.wakeup
-		}
-		c.blockedOnWakeup.Store(false)
-	}
-}
-
 // Wake makes the waiting request's resume function run on the connection's goroutine. See Request.Park.
 func (c *Conn) Wake() {
-	c.resumeRequested.Store(true)
+	c.waiter.requestResume()
 	c.interrupt()
 }
 
@@ -140,91 +107,63 @@ func (c *Conn) Resume() { c.ResumeWith(nil) }
 // ResumeWith is like Resume, and passes a value to the resume function if the function runs on the caller's
 // goroutine. The function gets the value from Request.ResumeValue, and must not keep it after returning.
 func (c *Conn) ResumeWith(value any) {
-	c.resumeRequested.Store(true)
-	for c.resumeRequested.Load() && !c.closing.Load() &&
-		c.resumeOwner.CompareAndSwap(ownedByNone, ownedByOther) {
-		c.resumeRequested.Store(false)
+	c.waiter.requestResume()
+	for c.waiter.tryClaim(&c.closing) {
 		lacksMemory := false
-		if r := c.waitingRequest; r.resume != nil && r.state.Load() == requestPending {
-			lacksMemory = !c.tryReserveReply()
+		if r := c.waiter.request; r.isParked() {
+			lacksMemory = !c.replier.tryReserve()
 			if !lacksMemory {
-				c.resumeValue = value
+				c.waiter.pass(value)
 				c.runResume(r)
-				c.resumeValue = nil
+				c.waiter.pass(nil)
 			}
 		}
-		c.resumeOwner.Store(ownedByNone)
+		c.waiter.offer()
 		if lacksMemory { // Only the connection's goroutine may wait for memory.
 			c.Wake()
 			return
 		}
-		c.signalWakeup()
+		c.wakeup.signal()
 	}
 }
 
 // interrupt makes the connection's goroutine check its state again, whether it is blocked in a read or on the
 // wakeup channel.
 func (c *Conn) interrupt() {
-	if c.readingWhileWaiting.Load() {
-		c.interruptRead()
+	if c.waiter.isReading() {
+		c.stream.interruptRead()
 	}
-	c.signalWakeup()
-}
-
-// wasInterrupted reports whether a read failed only because of interrupt, so that the connection can read
-// again. It clears the deadline that interrupt has set.
-func (c *Conn) wasInterrupted(err error) bool {
-	if !errors.Is(err, os.ErrDeadlineExceeded) {
-		return false
-	}
-	_ = c.socket.SetReadDeadline(time.Time{})
-	return !c.readStopped.Load()
-}
-
-// signalWakeup wakes the connection's goroutine if it is blocked on the wakeup channel.
-func (c *Conn) signalWakeup() {
-	if c.blockedOnWakeup.Load() {
-		clock.Wake(c.wakeup)
-	}
+	c.wakeup.signal()
 }
 
 // abandon gives up on r because the connection is closing. It runs a parked request's resume function one
 // last time, so that the handler can release what it holds. If another goroutine is building the answer,
 // abandon waits for it to finish.
 func (c *Conn) abandon(r *Request) {
-	c.waitAbandoned = true
-	if r.resume != nil && r.state.Load() == requestPending {
+	c.waiter.abandon()
+	if r.isParked() {
 		r.resume(r)
 	}
 	if r.state.CompareAndSwap(requestPending, requestAbandoned) {
 		return
 	}
 	for r.state.Load() == requestReplying {
-		c.blockedOnWakeup.Store(true)
+		c.wakeup.arm()
 		if r.state.Load() == requestReplying {
-			<-c.wakeup
+			c.wakeup.wait()
 		}
-		c.blockedOnWakeup.Store(false)
+		c.wakeup.disarm()
 	}
 	r.replyDuringFlush.discard()
 }
 
-// trySendFromCaller writes a short reply in c.out on the goroutine that produced it, without blocking. It
-// returns false if something is left for the connection's goroutine to write.
+// trySendFromCaller writes a short reply on the goroutine that produced it, without blocking. It returns
+// false if something is left for the connection's goroutine to write.
 func (c *Conn) trySendFromCaller() bool {
-	o := &c.out
-	size := len(o.B) + len(o.borrowed)
-	if len(o.files) > 0 || size > maxShortReplyBytes || c.HasDeferred() {
+	if !c.replier.fitsOneWrite() || c.HasDeferred() {
 		return false
 	}
-	n := c.tryWrite(o.B[:o.borrowedAt], o.borrowed, o.B[o.borrowedAt:])
+	n := c.stream.tryWrite(c.replier.out.pieces())
 	c.countReplyBytes(n)
-	if n < size {
-		o.copyBorrowed()
-		o.B = append(o.B[:0], o.B[n:]...)
-		return false
-	}
-	o.timer.SentAtOnce()
-	c.releaseReplyBuffer()
-	return true
+	return c.replier.dropWritten(n)
 }

@@ -59,14 +59,14 @@ const (
 	// Optional shares only make a connection faster. They have no queue: a caller that is refused continues
 	// without the memory.
 	readAhead    // read buffers above the smallest size
-	clientCopies // records copied into replies, and large copy buffers (see Conn.pieceSize)
+	clientCopies // records copied into replies, and large copy buffers (see replier.pieceSize)
 	nodeCopies   // like clientCopies, for requests from other nodes
 
 	// Queued shares are needed to make progress, so a caller that is refused waits in the share's queue. The
 	// shares for frames hold whole requests that found no room in readAhead.
 	produceFrames      // Produce requests that belong to none of the more specific shares
 	smallProduceFrames // Produce up to maxSmallFrameBytes, which must not queue behind slow uploads of megabytes
-	fastProduceFrames  // Produce from a connection that sent a similar frame quickly; see recordUploadSpeed
+	fastProduceFrames  // Produce from a connection that sent a frame of a similar size quickly
 	fetchFrames        // Fetch and ShareFetch requests
 	otherFrames        // requests of all other APIs
 	largeFrames        // a client's requests of any API above largeFrameThreshold
@@ -100,11 +100,11 @@ type shareState struct {
 	waiting atomic.Int64
 
 	mu    sync.Mutex
-	queue []waiter // ordered by rank
+	queue []queueEntry // ordered by rank
 }
 
-// waiter is an entry in the queue of a share. A lower rank is granted first.
-type waiter struct {
+// queueEntry is a reservation in the queue of a share. A lower rank is granted first.
+type queueEntry struct {
 	reservation *reservation
 	rank        int64
 	granted     chan<- struct{}
@@ -171,7 +171,7 @@ func (b *budget) acquire(r *reservation, s share, n int, rank int64, granted cha
 	defer state.mu.Unlock()
 	*r = reservation{queued, s, n, &state.used}
 	i := sort.Search(len(state.queue), func(i int) bool { return state.queue[i].rank > rank })
-	state.queue = slices.Insert(state.queue, i, waiter{r, rank, granted})
+	state.queue = slices.Insert(state.queue, i, queueEntry{r, rank, granted})
 	state.waiting.Add(1)
 	state.grantQueued()
 }
@@ -241,7 +241,7 @@ func (s *shareState) dequeue(r *reservation) bool {
 	if r.state != queued {
 		return false
 	}
-	s.queue = slices.DeleteFunc(s.queue, func(w waiter) bool { return w.reservation == r })
+	s.queue = slices.DeleteFunc(s.queue, func(w queueEntry) bool { return w.reservation == r })
 	s.waiting.Add(-1)
 	return true
 }

@@ -6,17 +6,15 @@ import (
 	"net"
 	"net/netip"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/kalda/kalda/internal/format/principal"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/platform"
-	"github.com/kalda/kalda/internal/security/onbehalf"
-	"github.com/kalda/kalda/internal/transport"
 )
 
-// Conn is one client connection. Its goroutine (see serve) is always in one of these states:
+// Conn is one client connection. Its parts hold most of its state, and its methods take requests through
+// those parts. Its goroutine (see serve) is always in one of these states:
 //
 //   - Handshaking. On a TLS listener it first completes the TLS handshake. SASL follows as ordinary requests,
 //     which saslAllowsRequest restricts until the client has authenticated.
@@ -25,16 +23,12 @@ import (
 //   - Waiting for an answer. A handler has returned without answering, and awaitingReply is set. The
 //     goroutine serves no other request, but it reads if it can, to notice when the client leaves.
 //   - Waiting for deferred replies. The next request or write must follow replies that are still in the
-//     pipeline (the queue of deferred replies). This sets awaitingReply too.
+//     pipeline. This sets awaitingReply too.
 //   - Waiting for memory. Its reservation is in the queue of a share, and waitsForMemory is set.
-//   - Writing. It sends the replies that have collected in out.
-//   - Throttled. The client has exceeded a quota, and throttled is set until the delay is over.
+//   - Writing. It sends the replies that have collected in the replier.
+//   - Throttled. The client has exceeded a quota, and the goroutine waits until the delay is over.
 //   - Closing. Any goroutine can set closing, through kill. That ends every read, write and wait above, after
 //     which the goroutine releases its memory and closes the socket.
-//
-// Outside a read or a write, the goroutine waits on the wakeup channel. It sets blockedOnWakeup first and
-// then checks its condition, whereas other goroutines change the condition first and then call signalWakeup.
-// With that order no wakeup is lost. A wakeup can be spurious, so every wait is a loop.
 type Conn struct {
 	ID                        int64
 	Listener                  string
@@ -42,62 +36,42 @@ type Conn struct {
 	Principal                 principal.Principal // anonymous until the client authenticates
 	Software, SoftwareVersion string              // set by ApiVersions v3+
 
+	// These never change.
 	srv      *Server
-	table    *Table
-	priority priority
-	socket   net.Conn
-	raw      syscall.RawConn         // nil if the socket has no file descriptor
-	observer transport.ReplyObserver // the socket, if it is one
+	table    *Table   // the APIs that the connection serves
+	priority priority // its rank when max.connections is reached
 
-	security     *Security    // nil on a PLAINTEXT listener
-	tls          *tlsStream   // nil without TLS
-	sasl         *saslSession // nil without SASL
-	maxFrame     int32        // the current size limit, which is lower until SASL has succeeded
-	authDeadline atomic.Int64 // when authentication times out, in uptimeMs; else 0
+	// Each part changes its own fields, and its comment says which goroutines may use it.
+	stream        stream         // the socket and TLS
+	login         login          // the progress of authentication
+	reader        reader         // the bytes that have been read but not served
+	waiter        waiter         // the request whose handler has returned without answering
+	replier       replier        // the replies that have not been written
+	pipeline      pipeline       // the deferred replies
+	outboundFiles filesInTransit // the ranges of files that are being sent
+	throttle      throttle       // the delay that a quota has imposed
+	accounting    accounting     // the client's traffic
+	wakeup        wakeup         // how other goroutines wake the connection's goroutine
 
-	// These belong to the connection's goroutine. Another goroutine that resumes or answers a waiting request
-	// also uses some of them, such as traffic, replyEstimate and rawIO.
-	readBuffer         *buffer     // see read_buffer.go
-	readPos, writePos  int         // readBuffer.b[readPos:writePos] has been read but not handled
-	partialFrameSize   int         // of the incomplete frame at readPos, including its size field; else 0
-	nextReadSize       int         // the size of the next read buffer
-	shortReads         int         // consecutive reads that would have fitted a quarter of nextReadSize
-	sawFrame           bool        // at least one complete frame has arrived
-	largestFastFrame   int         // the largest frame since the last slow one; see recordUploadSpeed
-	readMemory         reservation // for readBuffer
-	nextReadMemory     reservation // for the buffer that is about to replace readBuffer
-	decodeMemory       reservation // for the decoded body of the current request
-	lastSendDurationMs int64       // how long the last long reply took to send
-	req                *Request    // what the next frame is parsed into
-	traffic            trafficKind // of the current request
-	replyEstimate      int         // bytes to reserve before the current request is served or resumed
-	clientID           string      // of the last request, kept to avoid an allocation for each
-	lastReadTime       time.Time
-	lastRequestTime    time.Time   // when the last request arrived
-	parkTimer          *time.Timer // resumes a parked request at its deadline
-	sendBufferEnlarged bool
-	rawIO              ioState
+	// These belong to the connection's goroutine.
+	req             *Request      // what the next frame is parsed into
+	clientID        string        // of the last request, kept to avoid an allocation for each
+	lastRequestTime time.Time     // when the last request arrived
+	decodeMemory    reservation   // for the decoded body of the current request
+	observed        *observedAPIs // the old requests that were reported lately; nil until the first one
+	onClose         func()        // called when the connection closes; nil unless a handler has set it
+	onHangUp        func()        // called when the client stops sending, and nil afterwards
 
-	// These belong to the goroutine that is answering the current request, and at all other times to the
-	// connection's goroutine.
-	out                ReplyWriter // the replies that have not been written yet
-	replyBuffer        *buffer     // the pooled buffer in which out.B began; nil while out is empty
-	replySizeHint      int         // the size of the next reply buffer
-	replyMemory        reservation // for out
-	copyMemory         reservation // for records copied into out; see ReplyWriter.Grow
-	pieceMemory        reservation // for a buffer that copies a file or encrypts; see pieceSize
-	lastFetchReplySize int         // the memory that the last fetch's reply required
-	refusedRecordBytes int         // what ReserveRecords has refused the current fetch
-	nextThrottleLog    time.Time   // Mute logs nothing before this time
-	closeReason        string      // if not empty, the connection closes and logs this reason
+	// If closeReason is not empty, the connection closes and logs it. It belongs to the goroutine that is
+	// answering the current request, and at all other times to the connection's goroutine.
+	closeReason string
 
-	pipeline   pipeline
-	accounting accounting
+	// These show other goroutines, such as the deadline checker, which of the states above it is in.
+	awaitingReply  atomic.Bool // it waits for an answer or for deferred replies
+	waitsForMemory atomic.Bool // it waits in the queue of a share
+	closing        atomic.Bool // it has ended or must end; this is never cleared
 
-	onBehalfOf *onbehalf.Client // see Delegate
-	observed   *observedAPIs    // nil until the first request of an old version
-
-	// Other packages keep their state for this connection here. This package does not read it.
+	// Other packages keep their state for this connection here.
 	AuthorizerCache any // the authorizer's cache of permissions
 	// AuditorState belongs to the Auditor.
 	AuditorState   any
@@ -110,41 +84,6 @@ type Conn struct {
 	FetchWithheldSince time.Time
 	// FetchWidth and ProduceWidth select the pooled requests that those handlers use.
 	FetchWidth, ProduceWidth RequestWidth
-
-	onClose  func()
-	onHangUp func()
-
-	// These describe the request that waits for its answer; see await.go.
-	resumeValue    any  // see ResumeWith
-	readClosed     bool // the client has closed its sending side
-	waitAbandoned  bool // the connection is closing, so no answer will be sent
-	waitingRequest *Request
-	// See Request.ResumeOnNextRequest.
-	watchesNextRequest, nextRequestWaits bool
-
-	// Other goroutines use these to find out what the connection's goroutine is doing, and to wake it.
-	wakeup              chan struct{}
-	resumeOwner         atomic.Int32 // which goroutine may run the waiting request's resume function
-	readingWhileWaiting atomic.Bool  // the goroutine is in a read, although a request is waiting
-	awaitingReply       atomic.Bool  // it waits for an answer or for deferred replies
-	cannotDetectClose   atomic.Bool  // it waits without reading, so it would miss a close by the client
-	waitsForMemory      atomic.Bool
-	throttled           atomic.Bool // it waits out a quota's delay
-	blockedOnWakeup     atomic.Bool // it is, or is about to be, blocked on wakeup
-	readStopped         atomic.Bool // stopReading set a read deadline, so a timeout is final
-	resumeRequested     atomic.Bool // the waiting request's resume function should run
-	closing             atomic.Bool
-	mutedUntilNanos     atomic.Int64 // end of the throttle delay, from Server.startTime; 0: none
-
-	// The deadline checker (Server.enforceDeadlines) reads these.
-	lastActivityMs atomic.Int64 // uptimeMs when bytes were last read or written
-	inboundFrame   requestInTransit
-	outboundFrame  frameInTransit
-	outboundFiles  filesInTransit
-
-	// separatedReplies counts the requests from the latest read whose handlers asked to send their reply in a
-	// later write than the earlier replies. See MaySeparateReply.
-	separatedReplies int
 }
 
 // Table returns the APIs that this connection's listener serves.
@@ -158,22 +97,21 @@ func (c *Conn) OnClose(fn func()) { c.onClose = fn }
 // notices and cleans up.
 func (c *Conn) kill() {
 	if !c.closing.Swap(true) {
-		c.stopReading()
-		c.stopWriting()
+		c.stream.stopReading()
+		c.stream.stopWriting()
 	}
-	c.signalWakeup()
+	c.wakeup.signal()
 }
 
 // resumeAfter calls Resume after d. It replaces any earlier call that is still scheduled.
 func (c *Conn) resumeAfter(d time.Duration) {
-	if c.parkTimer == nil {
-		c.parkTimer = time.AfterFunc(d, func() {
-			platform.GrowStack()
-			c.Resume()
-		})
+	if c.waiter.resetTimer(d) {
 		return
 	}
-	c.parkTimer.Reset(d)
+	c.waiter.startTimer(d, func() {
+		platform.GrowStack()
+		c.Resume()
+	})
 }
 
 // serve is the connection's goroutine. It reads, serves the complete requests and writes their replies, until
@@ -181,7 +119,7 @@ func (c *Conn) resumeAfter(d time.Duration) {
 func (c *Conn) serve() {
 	defer c.srv.unregister(c)
 	defer c.cleanup()
-	if c.tls != nil && !c.startTLS() {
+	if c.stream.usesTLS() && !c.startTLS() {
 		return
 	}
 	for {
@@ -211,7 +149,7 @@ func (c *Conn) logDisconnect(err error) {
 	switch {
 	case c.closeReason != "":
 		c.logCloseReason()
-	case c.readStopped.Load(), errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed),
+	case c.stream.readStopped.Load(), errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed),
 		errors.Is(err, platform.ErrConnReset), errors.Is(err, platform.ErrBrokenPipe):
 		c.srv.cfg.Log.Debug("connection ended", "remote", c.Remote, "listener", c.Listener)
 	default:
@@ -231,16 +169,11 @@ func (c *Conn) cleanup() {
 	c.closing.Store(true)
 	c.closePipeline()
 	c.accounting.meter.Close()
-	if c.parkTimer != nil {
-		c.parkTimer.Stop()
-	}
-	c.releaseReplyBuffer()
-	c.releaseReadBuffer()
+	c.waiter.stopTimer()
+	c.replier.release()
+	c.reader.release()
 	c.srv.budget.release(&c.decodeMemory)
-	if c.tls != nil {
-		c.closeTLS()
-	}
-	_ = c.socket.Close()
+	c.stream.close()
 	c.reportHangUp()
 	if c.onClose != nil {
 		c.onClose()
@@ -264,22 +197,24 @@ func (c *Conn) readMore() error {
 	if c.closing.Load() {
 		return io.EOF
 	}
-	if c.readPos < c.writePos {
-		if !c.ensureReadSpace() {
-			return io.EOF
+	if !c.reader.isEmpty() {
+		if !c.reader.tryMakeRoom() {
+			if !c.reserveWholeFrame() {
+				return io.EOF
+			}
+			c.reader.replaceBuffer()
 		}
-		c.inboundFrame.start(c.readMemory.share)
-		defer c.inboundFrame.stop()
+		c.reader.beginClientWait()
+		defer c.reader.endClientWait()
 	}
-	n, err := c.read()
+	n, err := c.stream.read(&c.reader)
 	if err != nil {
-		if c.wasInterrupted(err) {
+		if c.stream.wasInterrupted(err) {
 			err = nil
 		}
 		return err
 	}
-	c.writePos += n
-	c.lastReadTime = time.Now()
-	c.lastActivityMs.Store(c.srv.uptimeMs(c.lastReadTime))
+	c.reader.recordRead(n)
+	c.stream.recordActivityAt(c.reader.lastReadTime)
 	return nil
 }

@@ -65,7 +65,9 @@ func (b *budget) contention() (c contention) {
 	for s := produceFrames; s < shareCount; s++ {
 		c[s] = b.queueLength(s) > 0
 		// A request waits for one of the shares for frames only because readAhead was full.
-		c[readAhead] = c[readAhead] || c[s] && s <= nodeFrames
+		if c[s] && s <= nodeFrames {
+			c[readAhead] = true
+		}
 	}
 	return c
 }
@@ -104,7 +106,7 @@ func (s *Server) closeOverdueConns(now int64) {
 			c.kill()
 		} else if c.isIdle(now) {
 			s.cfg.Metrics.IdleClosed.Inc()
-			s.cfg.Log.Debug("closing idle connection", "remote", c.Remote, "idleFor", c.idleTime(now))
+			s.cfg.Log.Debug("closing idle connection", "remote", c.Remote, "idleFor", c.stream.idleTime(now))
 			c.kill()
 		}
 	}
@@ -117,15 +119,15 @@ func (c *Conn) missedFrameDeadline(now int64, contended *contention) string {
 	// The wait for memory has a limit too. A request that waits is not being read, so the node cannot see
 	// whether its client has stopped sending. Without the limit, a queue of thousands of stalled requests would
 	// advance by only a few requests every requestStallTimeout.
-	if until := c.inboundFrame.memoryDeadlineMs.Load(); until != 0 && now > until {
+	if until := c.reader.transit.memoryDeadlineMs.Load(); until != 0 && now > until {
 		return fmt.Sprintf("no memory for its request became available within %v (see queued.max.request.bytes)", c.srv.cfg.SlowFrameTimeout)
 	}
 	switch limit := c.srv.cfg.SlowFrameTimeout; {
-	case c.idleTime(now) > limit && c.outboundFiles.anyRemoved():
+	case c.stream.idleTime(now) > limit && c.outboundFiles.anyRemoved():
 		return fmt.Sprintf("no progress on a reply from a deleted segment for %v", limit)
-	case contended[c.inboundFrame.share.Load()]:
+	case contended[c.reader.transit.share.Load()]:
 		return c.missedRequestDeadline(now)
-	case contended[c.outboundFrame.share.Load()] && c.idleTime(now) > limit:
+	case contended[c.replier.transit.share.Load()] && c.stream.idleTime(now) > limit:
 		// A reply gets more time than a request, because a write makes progress only after the client has read a
 		// large part of the socket's buffer. Any progress thus means many bytes, so no minimum rate is needed.
 		return fmt.Sprintf("no progress on a reply for %v while other connections wait for its memory", limit)
@@ -138,31 +140,31 @@ func (c *Conn) missedFrameDeadline(now int64, contended *contention) string {
 func (c *Conn) missedRequestDeadline(now int64) string {
 	// While the node waited for memory and did not read, the client's TCP stack may have lengthened its
 	// retransmission interval. The client may therefore need about as long as that wait to send again.
-	waited := time.Duration(c.inboundFrame.memoryWaitMs.Load()) * time.Millisecond
-	age := time.Duration(now-c.inboundFrame.startMs.Load())*time.Millisecond - waited
+	waited := time.Duration(c.reader.transit.memoryWaitMs.Load()) * time.Millisecond
+	age := time.Duration(now-c.reader.transit.startMs.Load())*time.Millisecond - waited
 	switch slow := c.srv.cfg.SlowFrameTimeout; {
-	case c.idleTime(now) > requestStallTimeout+min(waited, slow):
+	case c.stream.idleTime(now) > requestStallTimeout+min(waited, slow):
 		return fmt.Sprintf("no progress on a partial request for %v while other connections wait for its memory", requestStallTimeout)
-	case age > slow && float64(c.inboundFrame.receivedBytes.Load()) < age.Seconds()*minRequestRate:
+	case age > slow && float64(c.reader.transit.receivedBytes.Load()) < age.Seconds()*minRequestRate:
 		return fmt.Sprintf("a request arrives at less than %d KiB/s while other connections wait for its memory", minRequestRate>>10)
 	}
 	return ""
 }
 
 // isIdle reports whether no bytes were read or written for Config.MaxIdle, although the connection was not
-// waiting for the node. A request that waits for its answer counts as waiting for the node only as long as
-// the connection would notice that the client has left. Otherwise a fetch, which can wait for days, would
-// keep the connection of a departed client open.
+// waiting for the node.
 func (c *Conn) isIdle(now int64) bool {
-	awaitsReply := c.awaitingReply.Load() && !c.cannotDetectClose.Load() || c.HasDeferred()
-	waitsForNode := c.waitsForMemory.Load() || c.throttled.Load() ||
-		awaitsReply && !c.pipeline.senderBlocked.Load()
-	return !waitsForNode && c.srv.cfg.MaxIdle > 0 && c.idleTime(now) > c.srv.cfg.MaxIdle
+	return !c.waitsForNode() && c.srv.cfg.MaxIdle > 0 && c.stream.idleTime(now) > c.srv.cfg.MaxIdle
 }
 
-func (c *Conn) idleTime(now int64) time.Duration {
-	return time.Duration(now-c.lastActivityMs.Load()) * time.Millisecond
+// waitsForNode reports whether the node, and not the client, is the reason that no bytes move. A request that
+// waits for its answer counts only as long as the connection would notice that the client has left.
+// Otherwise a fetch, which can wait for days, would keep the connection of a departed client open.
+func (c *Conn) waitsForNode() bool {
+	awaitsAnswer := c.awaitingReply.Load() && !c.waiter.cannotDetectClose.Load()
+	awaitsReply := awaitsAnswer || c.HasDeferred()
+	if c.waitsForMemory.Load() || c.throttle.isWaiting() {
+		return true
+	}
+	return awaitsReply && !c.pipeline.senderBlocked.Load()
 }
-
-// recordActivity restarts the connection's idle time.
-func (c *Conn) recordActivity() { c.lastActivityMs.Store(c.srv.uptimeMs(time.Now())) }

@@ -14,25 +14,23 @@ import (
 // serveBufferedFrames serves every complete request in the read buffer. If it returns false, the caller sends
 // the replies so far and closes the connection.
 func (c *Conn) serveBufferedFrames() bool {
-	frameJustBegan := c.partialFrameSize == 0
-	c.separatedReplies = 0
-	for ; c.readBuffer != nil; frameJustBegan = true {
-		b := c.readBuffer.b[c.readPos:c.writePos]
-		c.partialFrameSize = 0
+	frameJustBegan := c.reader.partialFrameSize == 0
+	c.replier.resetSeparated()
+	for ; c.reader.hasBuffer(); frameJustBegan = true {
+		b := c.reader.buffered()
 		if len(b) < 4 {
-			c.recordPartialFrame(len(b), true)
+			c.reader.recordPartialFrame(0, true)
 			return true
 		}
 		size := int32(binary.BigEndian.Uint32(b))
-		if size < 0 || size > c.maxFrame || size == 0 && !c.awaitsBareToken() {
+		if !c.login.allowsFrameSize(size) {
 			return c.rejectFrameSize(size, b)
 		}
 		if len(b)-4 < int(size) {
-			c.partialFrameSize = int(size) + 4
-			c.recordPartialFrame(len(b), frameJustBegan)
+			c.reader.recordPartialFrame(int(size)+4, frameJustBegan)
 			return true
 		}
-		c.recordUploadSpeed(int(size)+4, !frameJustBegan)
+		c.reader.recordCompleteFrame(int(size)+4, !frameJustBegan)
 		if !c.canServeNow(b[4 : 4+size]) {
 			c.waitForOneDeferredReply()
 			if c.closing.Load() {
@@ -40,53 +38,24 @@ func (c *Conn) serveBufferedFrames() bool {
 			}
 			continue
 		}
-		c.readPos += int(size) + 4
-		c.sawFrame = true
+		c.reader.consumeFrame(int(size) + 4)
 		ok := c.serveFrame(b[4 : 4+size])
 		c.releaseRequestMemory(true)
-		if !ok || c.closing.Load() || !c.waitWhileMuted() || c.mustFlush() && c.flushReplies() != nil {
+		if !ok || c.closing.Load() || !c.waitWhileMuted() {
+			return false
+		}
+		if c.replier.mustFlush() && c.flushReplies() != nil {
 			return false
 		}
 	}
 	return true
 }
 
-// maxSeparatedReplies limits how many of the requests from one read may delay their replies, because the
-// delays add up. See MaySeparateReply.
-const maxSeparatedReplies = 4
-
 // MaySeparateReply reports whether the handler may delay the current reply briefly, so that the reply is not
 // sent in the same write as earlier replies. The handler of FindCoordinator does that as a workaround for
 // librdkafka. The result is true if earlier replies are still unwritten, and fewer than maxSeparatedReplies
 // requests from the same read have been delayed. Only an API's Serve function may call it.
-func (c *Conn) MaySeparateReply() bool {
-	if len(c.out.B) == 0 {
-		return false
-	}
-	c.separatedReplies++
-	return c.separatedReplies <= maxSeparatedReplies
-}
-
-// mustFlush reports whether the replies so far must be sent before the next request is served. Only short
-// replies, which hold no reservation, are collected for a common write. A request therefore never waits for
-// memory that its own connection has reserved for an earlier reply.
-func (c *Conn) mustFlush() bool {
-	return c.replyMemory.state == held || c.copyMemory.state == held ||
-		len(c.out.B) >= maxShortReplyBytes/2 || len(c.out.files) >= 64
-}
-
-// recordPartialFrame tells the deadline checker that n bytes of an incomplete frame have arrived. isNew means
-// that the frame has just begun.
-func (c *Conn) recordPartialFrame(n int, isNew bool) {
-	if n == 0 {
-		return
-	}
-	if isNew {
-		c.inboundFrame.startMs.Store(c.srv.uptimeMs(time.Now()))
-		c.inboundFrame.memoryWaitMs.Store(0)
-	}
-	c.inboundFrame.receivedBytes.Store(int64(n))
-}
+func (c *Conn) MaySeparateReply() bool { return c.replier.maySeparate() }
 
 // rejectFrame marks the connection to be closed because of an invalid frame. It always returns false, for the
 // caller to return.
@@ -99,14 +68,14 @@ func (c *Conn) rejectFrame(reason string) bool {
 // serveFrame serves one frame and waits until it is answered or its reply is deferred. It returns false if
 // the connection must close.
 func (c *Conn) serveFrame(frame []byte) bool {
-	if c.awaitsBareToken() || c.beginBareGSSAPI(frame) {
+	if c.login.awaitsBareToken() || c.beginBareGSSAPI(frame) {
 		return c.serveBareToken(frame)
 	}
 	r := c.req
 	if reason := c.parseHeader(r, frame); reason != "" {
 		return c.rejectFrame(reason)
 	}
-	if c.sasl != nil && !c.saslAllowsRequest(r) {
+	if c.login.sasl != nil && !c.saslAllowsRequest(r) {
 		return false
 	}
 	if r.api == nil {
@@ -119,7 +88,7 @@ func (c *Conn) serveFrame(frame []byte) bool {
 	if r.Version < r.api.Min && !c.admitOldVersion(r) {
 		return false
 	}
-	if c.onBehalfOf != nil && !isDelegable(r.Key) {
+	if c.login.onBehalfOf != nil && !isDelegable(r.Key) {
 		return c.rejectFrame(fmt.Sprintf("API %d cannot be sent on behalf of a user", r.Key))
 	}
 	maxBody := cmp.Or(r.api.MaxBody, c.srv.cfg.MaxBody)
@@ -127,16 +96,15 @@ func (c *Conn) serveFrame(frame []byte) bool {
 		return c.rejectFrame(fmt.Sprintf("request body of %d bytes is too large for API %d (at most %d)", len(r.Body), r.Key, maxBody))
 	}
 	r.namesTopics = namesTopics(r)
-	c.traffic, c.replyEstimate = c.trafficOf(r), c.estimateReply(r)
+	c.replier.expect(c.trafficOf(r), c.estimateReply(r))
 	if !c.reserveReply() {
 		return false
 	}
-	r.Received, r.Size = c.lastReadTime, len(frame)
+	r.Received, r.Size = c.reader.lastReadTime, len(frame)
 	c.countRequest(r)
 	r.resume = nil
 	r.state.Store(requestPending)
-	c.resumeRequested.Store(false)
-	c.watchesNextRequest, c.nextRequestWaits = false, false
+	c.waiter.reset()
 	if !r.api.ReuseRequest {
 		c.req = new(Request)
 	}
@@ -214,7 +182,7 @@ func (c *Conn) parseHeader(r *Request, b []byte) string {
 func (c *Conn) replyUnsupportedApiVersions(r *Request) {
 	supported := c.table.apis[keyApiVersions].versionRange()
 	r.Version = 0
-	r.Received = c.lastReadTime
+	r.Received = c.reader.lastReadTime
 	r.resume = nil
 	r.state.Store(requestPending)
 	c.srv.cfg.Metrics.Requests[keyApiVersions].Code(kerr.UnsupportedVersion).Inc()

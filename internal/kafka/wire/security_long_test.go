@@ -21,13 +21,13 @@ func TestTLSRepliesSurviveAFullSocket(t *testing.T) {
 		if i >= 8 {
 			c.send(frame(keyHandOver, 0, i, nil))
 			r := <-f.unanswered
-			waitUntil(t, "the connection is reading", r.Conn.readingWhileWaiting.Load)
+			waitUntil(t, "the connection is reading", r.Conn.waiter.isReading)
 			o := r.Begin()
 			o.AppendBorrowed(body(i))
 			r.End(o)
 		}
 		if !bytes.Equal(c.readReply(i), body(i)) {
-			t.Fatalf("reply %d is damaged", i)
+			t.Fatalf("readReply(%d) returned other bytes; want those that the handler gave", i)
 		}
 	}
 }
