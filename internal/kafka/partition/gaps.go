@@ -27,9 +27,6 @@ func (p *Partition) Missing() []startup.Gap {
 	return nil
 }
 
-// SetMissing sets the log's gaps.
-func (p *Partition) SetMissing(gaps []startup.Gap) { p.missing.Store(&gaps) }
-
 // DropMissingSegments turns the sealed segments whose files are gone into gaps, as a start would. It reports
 // whether there were any.
 func (p *Partition) DropMissingSegments() (dropped bool, err error) {
@@ -161,13 +158,4 @@ func (p *Partition) isInRemoteTier(gap logdir.Range) (bool, error) {
 		return false, ErrRemotePending
 	}
 	return copied >= gap.Next, nil
-}
-
-// InTransactionAt reports whether a transaction with records before offset o is still open there.
-func (p *Partition) InTransactionAt(o batch.Offset) (bool, error) {
-	if o <= p.LogStart() {
-		return false, nil
-	}
-	state, err := p.producersAt(p.Log(), o)
-	return err == nil && len(state.OpenTransactions()) > 0, err
 }

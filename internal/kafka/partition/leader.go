@@ -1,12 +1,14 @@
 package partition
 
 import (
+	"slices"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/waiting"
 )
 
 // leaderView collects the inputs of the leader's decisions. The caller holds mu.
@@ -139,4 +141,43 @@ func (p *Partition) ReadReplica(rack string, offset batch.Offset) meta.NodeID {
 		return meta.NoNode
 	}
 	return p.leader.ReadReplica(p.env.Brokers(), rack, offset)
+}
+
+// SuspendFollower lets a follower's fetch session skip this partition until something changes. The follower
+// must be in sync, and must have seen the log from start to end, all of it committed, under the role seen.
+// SuspendFollower returns false if any of that has already changed.
+//
+// The next change queues w. The follower then counts as caught up until its session's latest fetch.
+func (p *Partition) SuspendFollower(
+	id meta.NodeID, seen *Role, start, end batch.Offset, w *waiting.Watch,
+) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.Role() != seen || p.leader == nil || !p.leader.InISR(id) || p.LogStart() != start || p.LEO() != end ||
+		p.Offline() {
+		return false
+	}
+	// One entry for each follower bounds what closed sessions leave behind. A session whose entry is replaced
+	// reads the partition again, because it may be the live one, and its fetches would no longer count.
+	if i := slices.IndexFunc(p.idleFollowers, func(f idleFollower) bool { return f.id == id }); i >= 0 {
+		if replaced := p.idleFollowers[i].watch; replaced != w {
+			replaced.Enqueue()
+		}
+		p.idleFollowers = slices.Delete(p.idleFollowers, i, i+1)
+	}
+	p.idleFollowers = append(p.idleFollowers, idleFollower{id, end, w})
+	p.followers.AddWatch(w)
+	return true
+}
+
+// LaggingFollowers returns the followers that are behind this leader.
+func (p *Partition) LaggingFollowers() []replica.FollowerPosition {
+	if r := p.Role(); !r.Leading || len(r.ISR) == len(r.Replicas) && p.HW() == p.LEO() || !p.mu.TryLock() {
+		return nil
+	}
+	defer p.mu.Unlock()
+	if p.leader == nil {
+		return nil
+	}
+	return p.leader.FollowersBehind(p.LEO())
 }

@@ -194,3 +194,21 @@ func (p *Partition) ReportStorageError(operation string, err error) kerr.Code {
 	}
 	return kerr.KafkaStorageError
 }
+
+// Busy reports whether an operation holds the replica, such as a truncation, which syncs meanwhile. A
+// fetcher then passes over it, so that its other partitions do not wait.
+func (p *Partition) Busy() bool {
+	if !p.mu.TryLock() {
+		return true
+	}
+	p.mu.Unlock()
+	return false
+}
+
+// reportIfError passes an error of the log, if there is one, to the directory and returns it.
+func (p *Partition) reportIfError(operation string, err error) error {
+	if err != nil {
+		_ = p.ReportStorageError(operation, err)
+	}
+	return err
+}

@@ -1,10 +1,7 @@
 package partition
 
 import (
-	"cmp"
 	"errors"
-	"fmt"
-	"slices"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
@@ -75,15 +72,6 @@ func (p *Partition) LocalStart() batch.Offset {
 // IsRemote reports whether an offset is only in the remote tier.
 func (p *Partition) IsRemote(o batch.Offset) bool {
 	return o < p.LocalStart() && o >= p.LogStart() && p.env.Remote != nil
-}
-
-// RemoteChangeCount changes whenever a read that got ErrRemotePending may succeed.
-func (p *Partition) RemoteChangeCount() uint64 { return p.remoteVersion.Load() }
-
-// OnRemoteProgress wakes the readers that wait for the remote tier, so that they try again.
-func (p *Partition) OnRemoteProgress() {
-	p.remoteVersion.Add(1)
-	p.consumers.WakeAll()
 }
 
 // ReadRemote reads from an offset for which IsRemote holds.
@@ -158,33 +146,6 @@ func (p *Partition) tierBoundary(ts int64) batch.Offset {
 	return -1
 }
 
-// retentionBound returns the offset up to which retention may delete local segments. The caller holds mu.
-func (p *Partition) retentionBound() batch.Offset {
-	if !p.Log().Tiered() {
-		return p.HW()
-	}
-	copied := p.LocalStart()
-	if p.env.Remote != nil {
-		copied = p.env.Remote.ConfirmedEnd(p)
-	}
-	return min(p.HW(), copied)
-}
-
-// RollIfExpired seals the active segment of a tiered log once local retention has passed it, so that it can
-// be copied and then deleted.
-func (p *Partition) RollIfExpired(nowMs int64) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.removed || p.Offline() {
-		return nil
-	}
-	end, err := p.Log().ExpiredUpTo(nowMs, p.HW())
-	if err == nil && end == p.LEO() {
-		err = p.roll(nowMs)
-	}
-	return err
-}
-
 // AdvanceLogStart moves the log start of a partition that is still led in leaderEpoch, and saves it.
 func (p *Partition) AdvanceLogStart(leaderEpoch int32, o batch.Offset) error {
 	return p.ExpireBefore(leaderEpoch, o, nil)
@@ -228,70 +189,4 @@ func (p *Partition) ProducersAt(o batch.Offset) ([]byte, error) {
 		err = forgetCompactedTransactions(log, state, o)
 	}
 	return state.Snapshot(), err
-}
-
-// AbortsIn returns the transactions that a sealed segment's markers abort. It replays the batches, because
-// the transaction index has no checksum. The index is the better source if the log is damaged, or has lost
-// the snapshot with the transactions that began in the remote tier. It also answers for a marker whose
-// transaction the replay does not know.
-//
-// The replay also finds damaged base offsets, which the log then corrects or lists among its holes.
-func (p *Partition) AbortsIn(s *seglog.SealedSegment) (aborts []seglog.AbortedTxn, err error) {
-	log := p.Log()
-	state, from, err := p.replayProducers(log, s.Base, nil)
-	if err != nil {
-		return nil, err
-	}
-	lostSnapshot := from > log.LogStart() && !log.HasProducerSnapshot(from)
-	indexed, indexErr := s.IndexedAborts()
-	err = replayBatches(log, state, s.Base, s.End, func(v batch.View, a *replica.Aborted) error {
-		if a != nil {
-			aborts = append(aborts, indexEntryOf(a))
-		} else if i, found := slices.BinarySearchFunc(indexed, v.BaseOffset(), compareMarker); found &&
-			v.Control() && v.ProducerID() == indexed[i].ProducerID {
-			aborts = append(aborts, indexed[i])
-		}
-		return nil
-	})
-	switch {
-	case err != nil:
-		return nil, err
-	case log.FirstSegmentBase() > from: // Retention has deleted batches during the replay.
-		return nil, seglog.ErrChanged
-	case lostSnapshot || len(log.Holes()) > 0:
-		return indexed, indexErr
-	}
-	return aborts, nil
-}
-
-func compareMarker(t seglog.AbortedTxn, o batch.Offset) int { return cmp.Compare(t.Last, o) }
-
-// CheckRepaired fails if there is damage between two offsets that this broker may still repair with another
-// replica's copy.
-func (p *Partition) CheckRepaired(from, to batch.Offset) error {
-	for _, hole := range p.Log().Holes() {
-		if hole.First < to && hole.Next > from && p.awaitsRepair(hole) {
-			return fmt.Errorf("waiting until this broker has repaired the segment with another replica's copy: %w", hole)
-		}
-	}
-	return p.CheckComplete(from, to)
-}
-
-// RestartAfterRemote empties the log of a follower that ends before its leader's local start. It then
-// continues at offset o, the end of a remote segment.
-func (p *Partition) RestartAfterRemote(
-	leaderEpoch int32, leaderLocalStart, o batch.Offset, prefix *seglog.RemotePrefix,
-) error {
-	return p.asFollower(leaderEpoch, func() error {
-		if p.LEO() >= leaderLocalStart || !p.Log().Tiered() {
-			return nil
-		}
-		p.env.Log.Info("the leader has this replica's next records only in remote storage: restarting the local log after those records",
-			"partition", p.String(), "logEnd", p.LEO(), "localStart", o, "logStart", prefix.LogStart)
-		p.producers.discard()
-		err := p.Log().ResetAfterRemotePrefix(prefix, o)
-		p.hw.Store(int64(p.LocalStart()))
-		p.consumers.WakeAll()
-		return p.reportIfError("restarting the log", err)
-	})
 }

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/kalda/kalda/internal/core/replica"
@@ -9,28 +10,6 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
-
-// FailedRepair is the outcome of the latest attempt to fill a hole.
-type FailedRepair struct {
-	Damage      replica.Damage
-	LeaderEpoch int32
-	Withdraw    bool // see replica.ShouldWithdraw
-	CopyDiffers bool // Another replica has the range, but only a new log can take its batches.
-}
-
-// FailedRepairs has an entry for each hole whose repair has failed. Others count as replica.DamageLocal.
-type FailedRepairs map[*seglog.HoleError]FailedRepair
-
-// FailedRepairs returns what SetFailedRepairs stored. The caller must not modify it.
-func (p *Partition) FailedRepairs() FailedRepairs {
-	if failed := p.failedRepairs.Load(); failed != nil {
-		return *failed
-	}
-	return nil
-}
-
-// SetFailedRepairs replaces the entries of all holes.
-func (p *Partition) SetFailedRepairs(failed FailedRepairs) { p.failedRepairs.Store(&failed) }
 
 // CanRepair reports whether a hole may be filled now. Above its high watermark, a follower may still diverge
 // from the leader, so a follower in the ISR waits until the watermark has passed the hole. A follower outside
@@ -72,15 +51,6 @@ func (p *Partition) holeKeepingOutOfISR() *seglog.HoleError {
 		}
 	}
 	return nil
-}
-
-// positionBefore returns the position that a follower reports while a hole keeps it out of the ISR.
-func (p *Partition) positionBefore(hole *seglog.HoleError) (Position, error) {
-	if start := p.LogStart(); hole.First <= start {
-		return replica.WithdrawnPosition(start, seglog.NoEpoch), nil
-	}
-	epoch, err := p.Log().EpochAt(hole.First - 1)
-	return replica.WithdrawnPosition(hole.First, epoch), err
 }
 
 // ReportDamage verifies the batch at an offset, and reports whether another replica may still have it.
@@ -130,43 +100,13 @@ func (p *Partition) Repair(leaderEpoch int32, hole *seglog.HoleError, entries []
 	return errors.Join(err, p.loadProducers())
 }
 
-// LaggingFollowers returns the followers that are behind this leader.
-func (p *Partition) LaggingFollowers() []replica.FollowerPosition {
-	if r := p.Role(); !r.Leading || len(r.ISR) == len(r.Replicas) && p.HW() == p.LEO() || !p.mu.TryLock() {
-		return nil
-	}
-	defer p.mu.Unlock()
-	if p.leader == nil {
-		return nil
-	}
-	return p.leader.FollowersBehind(p.LEO())
-}
-
-// TrackLowestRead remembers the lowest offset that consumers have fetched, so that the scrub can verify the
-// checksums there early: a consumer may be stuck at a damaged batch. It is only a hint, so it tolerates
-// races.
-func (p *Partition) TrackLowestRead(offset batch.Offset) {
-	if lowest := p.lowestRead.Load(); lowest == 0 || int64(offset)+1 < lowest {
-		p.lowestRead.Store(int64(offset) + 1)
-	}
-}
-
-// LowestRead returns the lowest offset that TrackLowestRead has seen since ForgetReads, or -1.
-func (p *Partition) LowestRead() batch.Offset { return batch.Offset(p.lowestRead.Load() - 1) }
-
-// ForgetReads resets LowestRead.
-func (p *Partition) ForgetReads() { p.lowestRead.Store(0) }
-
-// dropDamagedTail truncates a hole at the end of a follower that is out of sync. The number of offsets in
-// such a hole is an estimate, so the next fetch might begin in the middle of a batch. An eligible leader
-// replica keeps the hole, because if it were elected with a shorter log, the others would truncate their
-// intact copies. The caller holds mu.
-func (p *Partition) dropDamagedTail() error {
+// CheckRepaired fails if there is damage between two offsets that this broker may still repair with another
+// replica's copy.
+func (p *Partition) CheckRepaired(from, to batch.Offset) error {
 	for _, hole := range p.Log().Holes() {
-		r, self := p.Role(), p.env.NodeID
-		if hole.Next == p.LEO() && !r.InISR(self) && !slices.Contains(r.ELR, self) {
-			return p.reportIfError("truncate", p.truncate(hole.First, false))
+		if hole.First < to && hole.Next > from && p.awaitsRepair(hole) {
+			return fmt.Errorf("waiting until this broker has repaired the segment with another replica's copy: %w", hole)
 		}
 	}
-	return nil
+	return p.CheckComplete(from, to)
 }

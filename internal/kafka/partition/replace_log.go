@@ -11,45 +11,6 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// Unfitness says which duties a replica leaves to the others while its log awaits a replacement.
-type Unfitness struct {
-	HandOver    bool // It gives up the leadership of LeaderEpoch, and then follows as usual.
-	LeaderEpoch int32
-	Unwritable  bool // It cannot append, so as a follower it leaves the ISR without delaying acks=all.
-	Lost        bool // The others lack the same records, so none would do better.
-	LacksRoom   bool // The disk has no room for the new log.
-}
-
-// SetUnfitness marks the log as awaiting a replacement, or with nil ends that.
-func (p *Partition) SetUnfitness(u *Unfitness) { p.unfitness.Store(u) }
-
-// AwaitsReplacement reports whether the log has damage that cannot be repaired in place.
-func (p *Partition) AwaitsReplacement() bool { return p.unfitness.Load() != nil }
-
-// LacksLostRecords reports whether such damage is in records that no other replica has.
-func (p *Partition) LacksLostRecords() bool {
-	u := p.unfitness.Load()
-	return u != nil && u.Lost
-}
-
-// AwaitsRoom reports whether the replacement of the log waits for disk space.
-func (p *Partition) AwaitsRoom() bool {
-	u := p.unfitness.Load()
-	return u != nil && u.LacksRoom
-}
-
-// UnfitForRole reports whether the replica gives up its present role; see Unfitness.
-func (p *Partition) UnfitForRole() bool {
-	u, role := p.unfitness.Load(), p.Role()
-	if u == nil {
-		return false
-	}
-	if role.Following {
-		return u.Unwritable
-	}
-	return u.HandOver && u.LeaderEpoch == role.LeaderEpoch
-}
-
 // KnowsRemoteProducers reports whether the log still has the producer state at the end of its remote tier.
 func (p *Partition) KnowsRemoteProducers() bool {
 	log := p.Log()

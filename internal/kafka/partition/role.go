@@ -158,3 +158,16 @@ func (p *Partition) failWaiters(code kerr.Code, n *Notifications) {
 	p.consumers.WakeAll()
 	p.wakeFollowers()
 }
+
+// Stopped reports whether the replica neither leads nor follows.
+func (r *Role) Stopped() bool { return !r.Leading && !r.Following && !r.CatchingUp }
+
+// MetadataState returns the partition as the latest UpdateMetadata request described it, or nil in
+// KRaft mode. Unlike the role, it marks the offline replicas, and names the leader of a replica that was
+// stopped.
+func (p *Partition) MetadataState() *meta.Partition {
+	if !p.env.ZooKeeper {
+		return nil
+	}
+	return p.env.Metadata().TopicByID(p.ID()).Partition(p.Number())
+}
