@@ -122,11 +122,8 @@ func (p *Partition) prepareAppend(acksAll bool) kerr.Code {
 	if !acksAll && p.leader.IsHandingOver() {
 		return kerr.NotLeaderOrFollower
 	}
-	if acksAll && len(p.commitWaiters) >= maxCommitWaiters {
-		return kerr.NotEnoughReplicas
-	}
-	if len(p.syncWaiters) >= maxCommitWaiters { // The disk is stalled.
-		return kerr.KafkaStorageError
+	if code := p.waiters.checkRoom(acksAll); code != kerr.None {
+		return code
 	}
 	if err := p.loadProducers(); err != nil {
 		return p.ReportStorageError("loading producers", err)

@@ -15,9 +15,7 @@ func (p *Partition) advanceHighWatermark(hw batch.Offset, n *Notifications) {
 	}
 	p.hw.Store(int64(hw))
 	p.updateLastStable()
-	committed := p.batchEndingAt(hw)
-	p.commitWaiters = completeWaiters(p.commitWaiters, hw, n)
-	if committed != nil {
+	if committed := p.waiters.completeCommits(hw, n); committed != nil {
 		n.Offer(waiting.FreshBatch{Partition: p, Batch: committed})
 	}
 	readable := p.uncommittedBytes
@@ -31,15 +29,6 @@ func (p *Partition) advanceHighWatermark(hw batch.Offset, n *Notifications) {
 	if p.env.FollowerReads {
 		p.followers.AddReadableBytes(enoughForAnyFetch, n)
 	}
-}
-
-// batchEndingAt returns the oldest commit waiter's copy of its batch, if that ends at offset. The caller
-// holds mu.
-func (p *Partition) batchEndingAt(offset batch.Offset) batch.View {
-	if len(p.commitWaiters) == 0 || p.commitWaiters[0].offset != offset {
-		return nil
-	}
-	return p.commitWaiters[0].batch
 }
 
 // Committed reports whether what this broker appended below offset in a leader epoch is committed. The high
@@ -79,7 +68,7 @@ func (p *Partition) NotifyOnBatchCommit(epoch int32, offset batch.Offset, v batc
 	case p.Offline():
 		n.AddCompletion(fn, kerr.KafkaStorageError)
 	default:
-		p.commitWaiters = insertWaiter(p.commitWaiters, offsetWaiter{offset, fn, v})
+		p.waiters.addCommit(offsetWaiter{offset, fn, v})
 	}
 }
 

@@ -127,6 +127,6 @@ func (p *Partition) NotifyOnSync(epoch int32, offset batch.Offset, fn func(kerr.
 	case p.Offline():
 		n.AddCompletion(fn, kerr.KafkaStorageError)
 	default:
-		p.syncWaiters = insertWaiter(p.syncWaiters, offsetWaiter{offset: offset, fn: fn})
+		p.waiters.addSync(offsetWaiter{offset: offset, fn: fn})
 	}
 }

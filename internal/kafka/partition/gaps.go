@@ -40,7 +40,7 @@ func (p *Partition) DropMissingSegments() (dropped bool, err error) {
 	// An uncommitted record must not count as replicated when the followers pass its gap. They truncate it or
 	// commit it first, unless this leader has no follower to wait for.
 	end := p.HW()
-	if r := p.Role(); r.Leading && len(r.ISR) == 1 && len(p.commitWaiters) == 0 {
+	if r := p.Role(); r.Leading && len(r.ISR) == 1 && p.waiters.commitCount() == 0 {
 		end = p.LEO()
 	}
 	dropped, err = p.Log().DropMissingSegments(end, p.addGaps)

@@ -40,7 +40,7 @@ func (p *Partition) updateISRAndWatermarks(v replica.View, n *Notifications) {
 // advanceCommit raises the high watermark as far as the replicas' copies allow, and completes the appends
 // that waited for this replica's sync. The caller holds mu and leads.
 func (p *Partition) advanceCommit(v *replica.View, n *Notifications) {
-	p.syncWaiters = completeWaiters(p.syncWaiters, v.LogEnd-v.AwaitingSync, n)
+	p.waiters.completeSyncs(v.LogEnd-v.AwaitingSync, n)
 	p.advanceHighWatermark(p.leader.HighWatermark(v), n)
 }
 

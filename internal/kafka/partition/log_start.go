@@ -1,8 +1,6 @@
 package partition
 
 import (
-	"slices"
-
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
@@ -112,13 +110,12 @@ func (p *Partition) AwaitLowWatermark(offset batch.Offset, fn func(kerr.Code)) (
 		return func() {}
 	}
 	w := &offsetWaiter{offset: offset, fn: fn}
-	p.lowWatermarkWaiters = append(p.lowWatermarkWaiters, w)
+	p.waiters.addLowWatermark(w)
 	p.completeLowWatermarkWaiters(&n)
 	return func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.lowWatermarkWaiters = slices.DeleteFunc(p.lowWatermarkWaiters,
-			func(other *offsetWaiter) bool { return other == w })
+		p.waiters.cancelLowWatermark(w)
 	}
 }
 
@@ -126,20 +123,15 @@ func (p *Partition) AwaitLowWatermark(offset batch.Offset, fn func(kerr.Code)) (
 func (p *Partition) LowWatermarkWaiters() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return len(p.lowWatermarkWaiters)
+	return p.waiters.lowWatermarkCount()
 }
 
 // completeLowWatermarkWaiters adds the waiters whose offset the low watermark has reached to n. The caller
 // holds mu and leads.
 func (p *Partition) completeLowWatermarkWaiters(n *Notifications) {
-	if len(p.lowWatermarkWaiters) == 0 {
+	if p.waiters.lowWatermarkCount() == 0 {
 		return
 	}
 	low := p.leader.LowWatermark(p.env.Brokers(), p.MetadataState(), p.LogStart())
-	p.lowWatermarkWaiters = slices.DeleteFunc(p.lowWatermarkWaiters, func(w *offsetWaiter) bool {
-		if w.offset <= low {
-			n.AddCompletion(w.fn, kerr.None)
-		}
-		return w.offset <= low
-	})
+	p.waiters.completeLowWatermarks(low, n)
 }

@@ -44,17 +44,14 @@ type Partition struct {
 	missing       atomic.Pointer[[]startup.Gap]
 	unfitness     atomic.Pointer[Unfitness]
 
-	mu                  sync.Mutex
-	matched             *matchedLeader // see updateDoubtAfterFetch
-	removed             bool
-	appliedConfig       *Config           // The log has this configuration or a newer one; see ApplyConfig.
-	leader              *replica.Leader   // nil unless leading
-	recovery            *replica.Recovery // while catching up
-	uncommittedBytes    int               // an upper bound on the bytes above the high watermark
-	commitWaiters       []offsetWaiter    // sorted by offset
-	syncWaiters         []offsetWaiter    // for acks=1; sorted by offset
-	lowWatermarkWaiters []*offsetWaiter   // for the low watermark
-	idleFollowers       []idleFollower
+	mu               sync.Mutex
+	matched          *matchedLeader // see updateDoubtAfterFetch
+	removed          bool
+	appliedConfig    *Config           // The log has this configuration or a newer one; see ApplyConfig.
+	leader           *replica.Leader   // nil unless leading
+	recovery         *replica.Recovery // while catching up
+	uncommittedBytes int               // an upper bound on the bytes above the high watermark
+	idleFollowers    []idleFollower
 
 	producers producerState
 
@@ -62,6 +59,8 @@ type Partition struct {
 	followers waiting.List // woken by appends
 
 	deleteHolds atomic.Int32 // see HoldDeletes
+
+	waiters offsetWaiters
 
 	Traffic Traffic
 }

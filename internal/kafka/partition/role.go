@@ -148,13 +148,7 @@ func (p *Partition) FailWaiters() {
 
 // failWaiters completes all waits with an error and wakes all fetches. The caller holds mu.
 func (p *Partition) failWaiters(code kerr.Code, n *Notifications) {
-	for _, w := range slices.Concat(p.commitWaiters, p.syncWaiters) {
-		n.AddCompletion(w.fn, code)
-	}
-	for _, w := range p.lowWatermarkWaiters {
-		n.AddCompletion(w.fn, code)
-	}
-	p.commitWaiters, p.syncWaiters, p.lowWatermarkWaiters = nil, nil, nil
+	p.waiters.failAll(code, n)
 	p.consumers.WakeAll()
 	p.wakeFollowers()
 }
