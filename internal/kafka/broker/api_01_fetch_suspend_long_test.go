@@ -82,7 +82,7 @@ func changePartition(f *fixture, rng *rand.Rand) {
 		f.cfg.Authorizer.Update(aclsFor(acl.Topic, acl.Cluster))
 	case k < 74 && p.Role().Leading && p.HW() == p.LEO():
 		// A deferred role does not resume followers' sessions, so it is cleared before the next comparison.
-		if p.DeferRole(p.Role().Partition, false); p.Waiters(partition.ReadUncommitted).Watches() > 0 {
+		if p.DeferRole(p.Role().Partition, false); p.Fetches.List(partition.ReadUncommitted).Watches() > 0 {
 			f.t.Error("a deferred role has not resumed the partition")
 		}
 		p.ClearDeferredRole()

@@ -129,7 +129,7 @@ func (f *fixture) awaitParkedFetch() {
 // watches counts the consumers' watches on the partitions of "t".
 func (f *fixture) watches() (n int) {
 	for p := range f.Host().Table().Partitions() {
-		n += p.Waiters(partition.ReadUncommitted).Watches()
+		n += p.Fetches.List(partition.ReadUncommitted).Watches()
 	}
 	return n
 }

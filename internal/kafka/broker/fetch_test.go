@@ -201,7 +201,7 @@ func TestFetchWaits(t *testing.T) {
 		}
 	}
 	for n := range int32(3) {
-		if left := f.Partition("t", n).Waiters(partition.ReadUncommitted).Len(); left != 0 {
+		if left := f.Partition("t", n).Fetches.List(partition.ReadUncommitted).Len(); left != 0 {
 			t.Errorf("%d still parked on partition %d", left, n)
 		}
 	}

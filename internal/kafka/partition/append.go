@@ -179,7 +179,7 @@ func (p *Partition) write(v batch.View, o AppendOptions, n *Notifications) Appen
 	if p.LEO() > base { // The batch is in the log even if the flush after it failed.
 		err = errors.Join(err, p.recordProducer(v))
 		p.noteWrites(base, o.NowMs)
-		p.resumeIdleFollowers()
+		p.Fetches.resumeFollowers(p.leader)
 	}
 	switch {
 	case errors.Is(err, seglog.ErrTooLarge):
@@ -199,8 +199,7 @@ func (p *Partition) write(v batch.View, o AppendOptions, n *Notifications) Appen
 // announceAppend starts to replicate, sync and commit the bytes just appended. The caller holds mu and leads.
 func (p *Partition) announceAppend(size int, acksAll bool, n *Notifications) {
 	view := p.leaderView()
-	p.uncommittedBytes = min(p.uncommittedBytes+size, enoughForAnyFetch)
-	p.followers.AddReadableBytes(size, n)
+	p.Fetches.onAppend(size, n)
 	if awaitsFollowers := acksAll && len(p.Role().ISR) > 1; !awaitsFollowers || n.HasFetches() {
 		p.startSync(&view)
 	}

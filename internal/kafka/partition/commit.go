@@ -18,16 +18,11 @@ func (p *Partition) advanceHighWatermark(hw batch.Offset, n *Notifications) {
 	if committed := p.waiters.completeCommits(hw, n); committed != nil {
 		n.Offer(waiting.FreshBatch{Partition: p, Batch: committed})
 	}
-	readable := p.uncommittedBytes
-	if p.leader == nil || oldLSO < oldHW && p.LSO() > oldLSO { // A marker releases its whole transaction.
-		readable = enoughForAnyFetch
-	}
-	if hw == p.LEO() {
-		p.uncommittedBytes = 0
-	}
-	p.consumers.AddReadableBytes(readable, n)
+	// Only a leader counts its uncommitted bytes, and a marker releases its whole transaction.
+	uncounted := p.leader == nil || (oldLSO < oldHW && p.LSO() > oldLSO)
+	p.Fetches.onCommit(uncounted, hw == p.LEO(), n)
 	if p.env.FollowerReads {
-		p.followers.AddReadableBytes(enoughForAnyFetch, n)
+		p.Fetches.answerFollowers(n)
 	}
 }
 
@@ -46,7 +41,7 @@ func (p *Partition) NotifyOnCommit(epoch int32, offset batch.Offset, fn func(ker
 
 // ConsumersWaitAt reports whether a consumer waits for the batch at that offset, and for no earlier one.
 func (p *Partition) ConsumersWaitAt(base batch.Offset) bool {
-	return p.HW() == base && p.consumers.Len()+p.consumers.Watches() > 0
+	return p.HW() == base && p.Fetches.hasConsumers()
 }
 
 // NotifyOnBatchCommit is NotifyOnCommit with a copy of the batch that ends at offset. The consumers that its

@@ -107,7 +107,7 @@ func (p *Partition) writeCopied(records []byte, n *Notifications) kerr.Code {
 	end := p.LEO()
 	err := p.appendReplicated(records, 0)
 	if p.LEO() > end && !p.LeadershipEnded() { // Some batches may be in the log despite an error.
-		p.resumeIdleFollowers()
+		p.Fetches.resumeFollowers(p.leader)
 		p.announceAppend(len(records), true, n)
 	}
 	switch {

@@ -6,7 +6,7 @@ import "github.com/kalda/kalda/internal/core/meta"
 // does not take mu. If the new role ends the current leadership, LeadershipEnded is true from now on.
 func (p *Partition) DeferRole(state *meta.Partition, active bool) {
 	p.deferredRole.Store(&Role{Partition: state, Leading: active && state.Leader == p.env.NodeID})
-	p.consumers.ResumeSessions()
+	p.Fetches.resumeConsumers()
 }
 
 // ClearDeferredRole is called when the role of the last DeferRole has been set.
@@ -23,7 +23,7 @@ func (p *Partition) EndEpochsBefore(leaderEpoch int32) {
 		p.endedBefore.CompareAndSwap(known, leaderEpoch)
 	}
 	if p.LeadershipEnded() {
-		p.consumers.ResumeSessions()
+		p.Fetches.resumeConsumers()
 	}
 }
 

@@ -170,7 +170,7 @@ func (p *Partition) RestartAfterRemote(
 		p.producers.discard()
 		err := p.Log().ResetAfterRemotePrefix(prefix, o)
 		p.hw.Store(int64(p.LocalStart()))
-		p.consumers.WakeAll()
+		p.Fetches.wakeConsumers()
 		return p.reportIfError("restarting the log", err)
 	})
 }

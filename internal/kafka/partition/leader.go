@@ -1,7 +1,6 @@
 package partition
 
 import (
-	"slices"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
@@ -76,7 +75,7 @@ func (p *Partition) publishLeaderState(n *Notifications) {
 		case len(state.ISR) > len(old.ISR):
 			p.env.Metrics.ISRExpands.Inc()
 		}
-		p.wakeFollowers()
+		p.Fetches.wakeFollowers(p.leader)
 	}
 	p.updateISRAndWatermarks(p.leaderView(), n)
 }
@@ -153,20 +152,14 @@ func (p *Partition) SuspendFollower(
 ) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.Role() != seen || p.leader == nil || !p.leader.InISR(id) || p.LogStart() != start || p.LEO() != end ||
-		p.Offline() {
+	leadsAsSeen := p.Role() == seen && p.leader != nil
+	if !leadsAsSeen || !p.leader.InISR(id) {
 		return false
 	}
-	// One entry for each follower bounds what closed sessions leave behind. A session whose entry is replaced
-	// reads the partition again, because it may be the live one, and its fetches would no longer count.
-	if i := slices.IndexFunc(p.idleFollowers, func(f idleFollower) bool { return f.id == id }); i >= 0 {
-		if replaced := p.idleFollowers[i].watch; replaced != w {
-			replaced.Enqueue()
-		}
-		p.idleFollowers = slices.Delete(p.idleFollowers, i, i+1)
+	if logChanged := p.LogStart() != start || p.LEO() != end; logChanged || p.Offline() {
+		return false
 	}
-	p.idleFollowers = append(p.idleFollowers, idleFollower{id, end, w})
-	p.followers.AddWatch(w)
+	p.Fetches.suspendFollower(idleFollower{id, end, w})
 	return true
 }
 

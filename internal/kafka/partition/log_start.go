@@ -49,7 +49,7 @@ func (p *Partition) moveLeaderStart(o batch.Offset) kerr.Code {
 		return p.ReportStorageError("advancing the log start offset", err)
 	}
 	p.updateLastStable()
-	p.wakeFollowers()
+	p.Fetches.wakeFollowers(p.leader)
 	return kerr.None
 }
 

@@ -12,7 +12,6 @@ import (
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/kafka/waiting"
 )
 
 // ErrOffline is returned for a partition whose log directory has failed.
@@ -40,27 +39,23 @@ type Partition struct {
 	purgedEnd     atomic.Int64  // see PurgedEnd
 	memberBehind  atomic.Bool   // see RoleAndISRMemberBehind
 	retriesSync   atomic.Bool   // see retrySync
-	remoteVersion atomic.Uint64
 	missing       atomic.Pointer[[]startup.Gap]
 	unfitness     atomic.Pointer[Unfitness]
 
-	mu               sync.Mutex
-	matched          *matchedLeader // see updateDoubtAfterFetch
-	removed          bool
-	appliedConfig    *Config           // The log has this configuration or a newer one; see ApplyConfig.
-	leader           *replica.Leader   // nil unless leading
-	recovery         *replica.Recovery // while catching up
-	uncommittedBytes int               // an upper bound on the bytes above the high watermark
-	idleFollowers    []idleFollower
+	mu            sync.Mutex
+	matched       *matchedLeader // see updateDoubtAfterFetch
+	removed       bool
+	appliedConfig *Config           // The log has this configuration or a newer one; see ApplyConfig.
+	leader        *replica.Leader   // nil unless leading
+	recovery      *replica.Recovery // while catching up
 
 	producers producerState
-
-	consumers waiting.List // woken when the high watermark moves
-	followers waiting.List // woken by appends
 
 	deleteHolds atomic.Int32 // see HoldDeletes
 
 	waiters offsetWaiters
+
+	Fetches FetchWaiters
 
 	Traffic Traffic
 }
@@ -179,7 +174,7 @@ func (p *Partition) ApplyConfig() {
 		l.SetConfig(c.Log)
 		if l.LogStart() != start { // Tiering has ended.
 			p.updateLastStable()
-			p.wakeFollowers()
+			p.Fetches.wakeFollowers(p.leader)
 		}
 	}
 	p.mu.Unlock()

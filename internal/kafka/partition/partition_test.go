@@ -153,7 +153,7 @@ func TestAppendWakesFollowersAndCommitWakesConsumers(t *testing.T) {
 		woken := new(wakeCounter)
 		f := &waiting.ParkedFetch{Conn: woken}
 		f.MissingBytes.Store(int64(minBytes))
-		p.Waiters(isolation).Add(&waiting.Waiter{Fetch: f})
+		p.Fetches.List(isolation).Add(&waiting.Waiter{Fetch: f})
 		return woken
 	}
 	follower, consumer, greedy := park(ReadLogEnd, 1), park(ReadUncommitted, len(twoRecordBatch(0, 0))), park(ReadUncommitted, 500)

@@ -30,7 +30,7 @@ func (p *Partition) loadProducers() error {
 		return err
 	}
 	p.producers.install(state, from, log.EndOffset(), state.LastStable(p.HW(), log.LogStart()))
-	p.consumers.ResumeSessions() // The last stable offset may have moved.
+	p.Fetches.resumeConsumers() // The last stable offset may have moved.
 	if log.EndOffset()-from > MaxReplay {
 		p.writeProducerSnapshot()
 	}
@@ -92,7 +92,7 @@ func (p *Partition) updateLastStable() {
 	if p.producers.loaded.Load() {
 		p.producers.lso.Store(int64(p.producers.LastStable(p.HW(), p.LogStart())))
 	}
-	p.consumers.ResumeSessions()
+	p.Fetches.resumeConsumers()
 }
 
 // LSO returns the last stable offset to report. It is the high watermark until the producers are loaded, so

@@ -68,7 +68,7 @@ func (p *Partition) catchUpOrLead(state *meta.Partition, n *Notifications) {
 		return
 	}
 	p.role.Store(&Role{Partition: state, CatchingUp: true})
-	p.consumers.WakeAll()
+	p.Fetches.wakeConsumers()
 }
 
 // WhileCatchingUp runs fn under the mutex if the replica is still catching up in leaderEpoch.

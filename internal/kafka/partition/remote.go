@@ -13,7 +13,7 @@ import (
 
 var (
 	// ErrRemotePending means that the remote tier has no answer yet. If one is on its way, it will raise
-	// RemoteChangeCount and wake the partition's consumers.
+	// FetchWaiters.RemoteChangeCount and wake the partition's consumers.
 	ErrRemotePending = errors.New("waiting for remote storage")
 	// ErrRemote marks a failure of the remote tier, which has logged it. It says nothing about the local disk.
 	ErrRemote = errors.New("remote storage error")
@@ -160,7 +160,7 @@ func (p *Partition) ExpireBefore(leaderEpoch int32, o batch.Offset, basis *Confi
 		err = seglog.ErrChanged
 	} else if p.Role().LeadsSince(leaderEpoch) && !p.Offline() {
 		err = p.raiseLogStart(o)
-		p.wakeFollowers()
+		p.Fetches.wakeFollowers(p.leader)
 	}
 	p.mu.Unlock()
 	if err != nil {

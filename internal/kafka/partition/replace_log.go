@@ -180,5 +180,5 @@ func (r *Replacement) attach() {
 	}
 	p.SetMissing(r.gaps)
 	p.SetUnfitness(nil)
-	p.consumers.WakeAll()
+	p.Fetches.wakeConsumers()
 }

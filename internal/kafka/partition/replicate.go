@@ -123,7 +123,7 @@ func (p *Partition) truncate(offset batch.Offset, discard bool) (err error) {
 		err = p.Log().SetStart(offset)
 	}
 	p.hw.Store(int64(max(p.HW(), p.LogStart())))
-	p.consumers.WakeAll()
+	p.Fetches.wakeConsumers()
 	return err
 }
 
@@ -154,6 +154,6 @@ func (p *Partition) discardAll(leaderStart batch.Offset) error {
 		err = log.SetStart(end) // An empty segment may begin earlier.
 	}
 	p.hw.Store(int64(max(p.HW(), p.LogStart())))
-	p.consumers.WakeAll()
+	p.Fetches.wakeConsumers()
 	return p.reportIfError("emptying the log", err)
 }

@@ -177,7 +177,7 @@ func (p *Partition) beginDeletion(
 			p.producers.requireSnapshot()
 		}
 		p.updateLastStable()
-		p.wakeFollowers()
+		p.Fetches.wakeFollowers(p.leader)
 	}
 	return n, err
 }

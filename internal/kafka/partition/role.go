@@ -86,7 +86,7 @@ func (p *Partition) setRole(state *meta.Partition, active bool, n *Notifications
 		return
 	}
 	p.role.Store(&Role{Partition: state, Following: active && state.Leader != meta.NoNode})
-	p.consumers.ResumeSessions() // A follower serves consumers only while it is in the ISR.
+	p.Fetches.resumeConsumers() // A follower serves consumers only while it is in the ISR.
 	if old.Leading || old.LeaderEpoch != state.LeaderEpoch || !active {
 		p.endRole(n)
 	}
@@ -117,15 +117,12 @@ func (p *Partition) becomeLeader(state *meta.Partition, n *Notifications) {
 		leader.SetPredecessor(old.Partition)
 	}
 	p.leader = leader
-	p.uncommittedBytes = 0
 	p.SetDoubt(replica.NoDoubt)
-	if p.HW() < r.epochStart {
-		p.uncommittedBytes = enoughForAnyFetch
-	}
+	p.Fetches.onNewLeaderEpoch(p.HW() < r.epochStart)
 	p.Log().AssignEpoch(batch.Epoch(state.LeaderEpoch), r.epochStart)
 	p.role.Store(r)
-	p.consumers.WakeAll()
-	p.wakeFollowers()
+	p.Fetches.wakeConsumers()
+	p.Fetches.wakeFollowers(p.leader)
 	p.updateISRAndWatermarks(p.leaderView(), n)
 }
 
@@ -149,8 +146,8 @@ func (p *Partition) FailWaiters() {
 // failWaiters completes all waits with an error and wakes all fetches. The caller holds mu.
 func (p *Partition) failWaiters(code kerr.Code, n *Notifications) {
 	p.waiters.failAll(code, n)
-	p.consumers.WakeAll()
-	p.wakeFollowers()
+	p.Fetches.wakeConsumers()
+	p.Fetches.wakeFollowers(p.leader)
 }
 
 // Stopped reports whether the replica neither leads nor follows.

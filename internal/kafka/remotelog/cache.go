@@ -163,7 +163,7 @@ func (c *cache[K, V]) start(by *claim, l *loader[K, V]) int {
 	r := by.replica
 	c.spawnRead(func() {
 		c.fill(entries, l.load(len(entries)))
-		r.OnRemoteProgress()
+		r.Fetches.OnRemoteProgress()
 	})
 	return len(entries)
 }

@@ -104,7 +104,7 @@ func (c *cache[K, V]) wakeWaiting() {
 	c.waiting = map[*replica]bool{}
 	c.spawn(func() {
 		for r := range waiting {
-			r.OnRemoteProgress()
+			r.Fetches.OnRemoteProgress()
 		}
 	})
 }

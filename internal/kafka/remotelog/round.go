@@ -131,7 +131,7 @@ func (t *Tier) reviewCatalog(c *catalog, replicas []*replica) {
 	c.failingSince = time.Time{}
 	for i, r := range replicas {
 		if r.reviewed.Swap(configs[i]) == nil {
-			r.OnRemoteProgress()
+			r.Fetches.OnRemoteProgress()
 		}
 	}
 	t.startSweep(c)
@@ -212,6 +212,6 @@ func (t *Tier) restoreEpochs(r *replica, l *tier.Lineage) (restored bool, err er
 	}
 	t.cfg.Log.Info("restored leader epochs from remote log metadata", "partition", r.String(),
 		"from", missing[0].Start, "to", l.Epochs[0].Start)
-	r.OnRemoteProgress()
+	r.Fetches.OnRemoteProgress()
 	return true, nil
 }

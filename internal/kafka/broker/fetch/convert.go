@@ -132,7 +132,7 @@ func (q *fetch) readForConversion(f *fetchPartition, from, bound batch.Offset) (
 		return s, err
 	}
 	s.Release()
-	f.result.awaitsRemote, f.result.remoteChangeCount = true, f.hosted.RemoteChangeCount()
+	f.result.awaitsRemote, f.result.remoteChangeCount = true, f.hosted.Fetches.RemoteChangeCount()
 	s, _, err = f.hosted.ReadRemote(&partition.RemoteRead{
 		From: from, Bound: bound, MaxBytes: conversionReadBytes, MinOne: true, Reader: q.conn,
 	})

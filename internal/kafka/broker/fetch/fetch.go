@@ -240,7 +240,7 @@ func (q *fetch) park() bool {
 	for i := range q.partitions {
 		w := &q.waiters[i]
 		w.Fetch = &q.parked
-		q.partitions[i].hosted.Waiters(q.isolation()).Add(w)
+		q.partitions[i].hosted.Fetches.List(q.isolation()).Add(w)
 	}
 	changed := q.suspensions != nil && q.suspensions.Changes.Park(&q.parked)
 	for i := range q.partitions {
@@ -260,7 +260,7 @@ func (q *fetch) park() bool {
 func (q *fetch) changedSinceRead(f *fetchPartition) bool {
 	if f.result.awaitsRemote {
 		// Appends do not affect a read from remote storage.
-		return f.hosted.RemoteChangeCount() != f.result.remoteChangeCount || f.hosted.Role() != f.role
+		return f.hosted.Fetches.RemoteChangeCount() != f.result.remoteChangeCount || f.hosted.Role() != f.role
 	}
 	return q.readBound(f) != f.bound || f.hosted.Role() != f.role || q.logStartOf(f) != f.result.logStart ||
 		q.b.Env.FollowerReads && f.hosted.HW() != f.result.hw

@@ -17,7 +17,7 @@ func (q *fetch) readRemote(f *fetchPartition, limit int, minOne bool) {
 		f.result.code = kerr.OffsetMovedToTieredStorage
 		return
 	}
-	f.result.awaitsRemote, f.result.remoteChangeCount = true, f.hosted.RemoteChangeCount()
+	f.result.awaitsRemote, f.result.remoteChangeCount = true, f.hosted.Fetches.RemoteChangeCount()
 	limit = min(limit, q.conn.MaxCopiedBytes()-q.totalBytes)
 	s, aborted, err := f.hosted.ReadRemote(&partition.RemoteRead{
 		From: f.offset, Bound: f.bound, MaxBytes: max(limit, 0), MinOne: minOne, Committed: q.readCommitted,

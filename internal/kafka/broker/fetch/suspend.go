@@ -110,7 +110,7 @@ func (q *fetch) watchForFollower(f *fetchPartition) bool {
 // stalled write may hold.
 func (q *fetch) watchForConsumer(f *fetchPartition) bool {
 	p, w := f.hosted, q.suspensions.Watch(f.sessionEntry)
-	p.Waiters(q.isolation()).AddWatch(w)
+	p.Fetches.List(q.isolation()).AddWatch(w)
 	if q.changedSinceRead(f) || p.HW() != f.result.hw || p.LEO() < f.offset || p.Offline() ||
 		p.LeadershipEnded() {
 		w.Cancel()

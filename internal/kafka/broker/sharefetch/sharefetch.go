@@ -62,7 +62,7 @@ type shareFetchPartition struct {
 	slice        seglog.Slice
 	acquired     []share.Acquired
 
-	remoteChangeCount uint64 // Partition.RemoteChangeCount before the read
+	remoteChangeCount uint64 // FetchWaiters.RemoteChangeCount before the read
 	isRemote          bool   // slice and aborted come from ReadRemote
 	aborted           []seglog.AbortedTxn
 
@@ -310,7 +310,7 @@ func (f *shareFetch) read() {
 
 func (f *shareFetch) readPartition(p *shareFetchPartition, bytesLeft int) {
 	hosted := p.state.Replica()
-	p.remoteChangeCount = hosted.RemoteChangeCount()
+	p.remoteChangeCount = hosted.Fetches.RemoteChangeCount()
 	if f.config.ReadCommitted {
 		if err := hosted.LoadProducers(); err != nil {
 			p.code = hosted.ReportStorageError("loading producers", err)
@@ -367,7 +367,7 @@ func (f *shareFetch) park() bool {
 	for _, p := range f.partitions {
 		if p.wantsRecords && p.state != nil && (p.state.Version() != p.stateVersion ||
 			p.state.Replica().Bound(isolation) != p.bound ||
-			p.state.Replica().RemoteChangeCount() != p.remoteChangeCount) {
+			p.state.Replica().Fetches.RemoteChangeCount() != p.remoteChangeCount) {
 			f.unpark()
 			return false
 		}

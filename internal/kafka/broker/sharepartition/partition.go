@@ -77,7 +77,7 @@ func (p *Partition) Version() uint64 { return p.version.Load() }
 // must call WakeNextFetch.
 func (p *Partition) Park(f *waiting.ParkedFetch, waiters *[2]waiting.Waiter) {
 	*waiters = [2]waiting.Waiter{{Fetch: f, Turn: &p.turn}, {Fetch: f, Turn: &p.turn}}
-	p.log.Waiters(partition.ReadUncommitted).Add(&waiters[0])
+	p.log.Fetches.List(partition.ReadUncommitted).Add(&waiters[0])
 	p.waiters.Add(&waiters[1])
 }
 
