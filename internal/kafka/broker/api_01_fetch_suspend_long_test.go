@@ -85,7 +85,7 @@ func changePartition(f *fixture, rng *rand.Rand) {
 		if p.DeferRole(p.Role().Partition, false); p.Fetches.List(partition.ReadUncommitted).Watches() > 0 {
 			f.t.Error("a deferred role has not resumed the partition")
 		}
-		p.ClearDeferredRole()
+		p.Roles.ClearDeferred()
 	}
 }
 

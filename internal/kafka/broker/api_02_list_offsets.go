@@ -80,7 +80,7 @@ func (b *Broker) replicaAtEpoch(topic hostedTopic, n, epoch int32, mustLead bool
 	}
 	role := p.Role()
 	code := role.CheckEpoch(epoch)
-	if code == kerr.None && mustLead && (!role.Leading || p.LeadershipEnded()) {
+	if code == kerr.None && mustLead && (!role.Leading || p.Roles.LeadershipEnded()) {
 		code = kerr.NotLeaderOrFollower
 	}
 	return p, code

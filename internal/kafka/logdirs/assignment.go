@@ -58,10 +58,10 @@ func (s *Set) shouldReportLost(p *partition.Partition) bool {
 	if d := DirOf(p); d != nil && !d.Degraded() && !damaged {
 		return false
 	}
-	r, isrMemberBehind := p.RoleAndISRMemberBehind()
+	r, isrMemberBehind := p.Roles.CurrentAndISRMemberBehind()
 	// A replica may have been elected but be unable to take the new role yet, because an append is blocked. It
 	// then counts as the leader here.
-	if next := p.DeferredRole(); next != nil && next.Leading {
+	if next := p.Roles.Deferred(); next != nil && next.Leading {
 		r = next
 	}
 	if p.Log() == nil {

@@ -69,7 +69,7 @@ func (p *Partition) checkWritable(acksAll bool) kerr.Code {
 	switch {
 	case p.Offline():
 		return kerr.KafkaStorageError
-	case p.LeadershipEnded(), !p.IsLeader():
+	case p.Roles.LeadershipEnded(), !p.IsLeader():
 		return kerr.NotLeaderOrFollower
 	case acksAll && p.UnderMinISR():
 		return kerr.NotEnoughReplicas
@@ -186,7 +186,7 @@ func (p *Partition) write(v batch.View, o AppendOptions, n *Notifications) Appen
 		return Refused(kerr.RecordListTooLarge)
 	case err != nil:
 		return Refused(p.ReportStorageError("append", err))
-	case p.LeadershipEnded(): // The append hung. Its batch stays in the log, but is not acknowledged.
+	case p.Roles.LeadershipEnded(): // The append hung. Its batch stays in the log, but is not acknowledged.
 		return Refused(kerr.NotLeaderOrFollower)
 	}
 	p.announceAppend(len(v), o.AcksAll, n)

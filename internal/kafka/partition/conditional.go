@@ -106,14 +106,14 @@ func (p *Partition) writeCopied(records []byte, n *Notifications) kerr.Code {
 	}
 	end := p.LEO()
 	err := p.appendReplicated(records, 0)
-	if p.LEO() > end && !p.LeadershipEnded() { // Some batches may be in the log despite an error.
+	if p.LEO() > end && !p.Roles.LeadershipEnded() { // Some batches may be in the log despite an error.
 		p.Fetches.resumeFollowers(p.leader)
 		p.announceAppend(len(records), true, n)
 	}
 	switch {
 	case err != nil:
 		return p.ReportStorageError("append", err)
-	case p.LeadershipEnded():
+	case p.Roles.LeadershipEnded():
 		return kerr.NotLeaderOrFollower
 	}
 	return kerr.None

@@ -27,7 +27,7 @@ func (p *Partition) leaderView() replica.View {
 // mu and leads.
 func (p *Partition) updateISRAndWatermarks(v replica.View, n *Notifications) {
 	change := p.leader.PlanISR(&v)
-	p.memberBehind.Store(p.leader.HasMemberBehind())
+	p.Roles.setMemberBehind(p.leader.HasMemberBehind())
 	if change != nil {
 		p.env.ProposeISR(p, change)
 	}
@@ -52,23 +52,13 @@ func (p *Partition) CommitWaitsFor(id meta.NodeID) bool {
 	return p.leader != nil && p.leader.CommitWaitsFor(new(p.leaderView()), id)
 }
 
-// RoleAndISRMemberBehind returns the role, and the result of replica.Leader.HasMemberBehind while that role
-// was current. It takes no lock, which a stalled write may hold.
-func (p *Partition) RoleAndISRMemberBehind() (*Role, bool) {
-	for {
-		if r, behind := p.Role(), p.memberBehind.Load(); p.Role() == r {
-			return r, behind && r.Leading
-		}
-	}
-}
-
 // publishLeaderState stores the leader's committed state in the Role, where readers see it, and then updates
 // the ISR and the watermarks. The caller holds mu.
 func (p *Partition) publishLeaderState(n *Notifications) {
 	if old, state := p.Role(), p.leader.State(); old.Partition != state {
 		r := *old
 		r.Partition = state
-		p.role.Store(&r)
+		p.Roles.set(&r)
 		switch {
 		case len(state.ISR) < len(old.ISR):
 			p.env.Metrics.ISRShrinks.Inc()

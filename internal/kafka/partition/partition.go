@@ -26,9 +26,6 @@ type Partition struct {
 	number int32
 
 	location      atomic.Pointer[logLocation]
-	role          atomic.Pointer[Role]
-	deferredRole  atomic.Pointer[Role] // see DeferRole
-	endedBefore   atomic.Int32         // see EndEpochsBefore
 	config        atomic.Pointer[Config]
 	hw            atomic.Int64
 	failedRepairs atomic.Pointer[FailedRepairs]
@@ -37,7 +34,6 @@ type Partition struct {
 	savedStart    atomic.Int64  // a LeaderStart that is known to be durable; see ExpiredLocally
 	lowestRead    atomic.Int64  // see TrackLowestRead; the offset plus one, or 0
 	purgedEnd     atomic.Int64  // see PurgedEnd
-	memberBehind  atomic.Bool   // see RoleAndISRMemberBehind
 	retriesSync   atomic.Bool   // see retrySync
 	missing       atomic.Pointer[[]startup.Gap]
 	unfitness     atomic.Pointer[Unfitness]
@@ -57,6 +53,8 @@ type Partition struct {
 
 	Fetches FetchWaiters
 
+	Roles Roles
+
 	Traffic Traffic
 }
 
@@ -72,7 +70,7 @@ func New(env *Env, t *meta.Topic, n int32, config *Config) *Partition {
 	p := &Partition{env: env, topic: t.Name, id: t.ID, number: n, appliedConfig: config}
 	p.location.Store(&logLocation{})
 	p.config.Store(config)
-	p.role.Store(&Role{Partition: t.Partitions[n]})
+	p.Roles.set(&Role{Partition: t.Partitions[n]})
 	return p
 }
 

@@ -152,7 +152,7 @@ func (p *Partition) BeginVerification(producer int64, epoch int16, addsPartition
 	if !addsPartition && !p.env.VerifyTransactions() {
 		return replica.Trusted, false, p.checkWritable(true)
 	}
-	if p.LeadershipEnded() { // An append that hangs holds the mutex.
+	if p.Roles.LeadershipEnded() { // An append that hangs holds the mutex.
 		return 0, false, kerr.NotLeaderOrFollower
 	}
 	p.mu.Lock()

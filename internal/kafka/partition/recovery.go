@@ -67,7 +67,7 @@ func (p *Partition) catchUpOrLead(state *meta.Partition, n *Notifications) {
 		p.becomeLeader(state, n)
 		return
 	}
-	p.role.Store(&Role{Partition: state, CatchingUp: true})
+	p.Roles.set(&Role{Partition: state, CatchingUp: true})
 	p.Fetches.wakeConsumers()
 }
 

@@ -41,7 +41,7 @@ func (r *Role) InISR(id meta.NodeID) bool { return slices.Contains(r.ISR, id) }
 func (r *Role) LeadsSince(epoch int32) bool { return r.Leading && r.leaderSince <= epoch }
 
 // Role returns the current role.
-func (p *Partition) Role() *Role { return p.role.Load() }
+func (p *Partition) Role() *Role { return p.Roles.get() }
 
 // IsLeader reports whether this broker leads the partition.
 func (p *Partition) IsLeader() bool { return p.Role().Leading }
@@ -79,13 +79,13 @@ func (p *Partition) setRole(state *meta.Partition, active bool, n *Notifications
 	if active && state.Leader == p.env.NodeID {
 		// Another replica may have led in the epochs that this one has missed, so it must catch up again.
 		if old.Leading && state.Recovering && state.LeaderEpoch > old.LeaderEpoch+1 {
-			p.role.Store(&Role{Partition: old.Partition})
+			p.Roles.set(&Role{Partition: old.Partition})
 			p.endRole(n)
 		}
 		p.catchUpOrLead(state, n)
 		return
 	}
-	p.role.Store(&Role{Partition: state, Following: active && state.Leader != meta.NoNode})
+	p.Roles.set(&Role{Partition: state, Following: active && state.Leader != meta.NoNode})
 	p.Fetches.resumeConsumers() // A follower serves consumers only while it is in the ISR.
 	if old.Leading || old.LeaderEpoch != state.LeaderEpoch || !active {
 		p.endRole(n)
@@ -120,7 +120,7 @@ func (p *Partition) becomeLeader(state *meta.Partition, n *Notifications) {
 	p.SetDoubt(replica.NoDoubt)
 	p.Fetches.onNewLeaderEpoch(p.HW() < r.epochStart)
 	p.Log().AssignEpoch(batch.Epoch(state.LeaderEpoch), r.epochStart)
-	p.role.Store(r)
+	p.Roles.set(r)
 	p.Fetches.wakeConsumers()
 	p.Fetches.wakeFollowers(p.leader)
 	p.updateISRAndWatermarks(p.leaderView(), n)

@@ -138,7 +138,7 @@ func (t *Tier) reviewedLineage(r *replica) (l *tier.Lineage, known bool) {
 
 // checkLeading returns partition.ErrRoleChanged unless the replica has led since leaderEpoch.
 func (r *replica) checkLeading(leaderEpoch int32) error {
-	if !r.Role().LeadsSince(leaderEpoch) || r.LeadershipEnded() || r.Offline() {
+	if !r.Role().LeadsSince(leaderEpoch) || r.Roles.LeadershipEnded() || r.Offline() {
 		return partition.ErrRoleChanged
 	}
 	return nil

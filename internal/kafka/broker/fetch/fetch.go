@@ -450,7 +450,7 @@ func (q *fetch) readPartition(f *fetchPartition, bytesLeft int, minOne bool) {
 	if f.result.code != kerr.None {
 		return
 	}
-	if f.hosted.LeadershipEnded() {
+	if f.hosted.Roles.LeadershipEnded() {
 		f.result.code = kerr.NotLeaderOrFollower
 		return
 	}

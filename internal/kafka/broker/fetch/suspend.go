@@ -112,7 +112,7 @@ func (q *fetch) watchForConsumer(f *fetchPartition) bool {
 	p, w := f.hosted, q.suspensions.Watch(f.sessionEntry)
 	p.Fetches.List(q.isolation()).AddWatch(w)
 	if q.changedSinceRead(f) || p.HW() != f.result.hw || p.LEO() < f.offset || p.Offline() ||
-		p.LeadershipEnded() {
+		p.Roles.LeadershipEnded() {
 		w.Cancel()
 		return false
 	}

@@ -148,7 +148,7 @@ func (c *Cache) led(id ID) (*partition.Partition, kerr.Code) {
 		return nil, cmp.Or(checkExists(c.cfg.Image(), id), kerr.NotLeaderOrFollower)
 	case p.Offline():
 		return nil, kerr.KafkaStorageError
-	case !p.IsLeader(), p.LeadershipEnded():
+	case !p.IsLeader(), p.Roles.LeadershipEnded():
 		return nil, kerr.NotLeaderOrFollower
 	default:
 		return p, kerr.None

@@ -247,7 +247,7 @@ func (h *Host) workOff(q *changeQueue) {
 		h.changes.mu.Lock()
 	}
 	delete(h.changes.queues, q.p)
-	q.p.ClearDeferredRole()
+	q.p.Roles.ClearDeferred()
 	close(q.done)
 }
 

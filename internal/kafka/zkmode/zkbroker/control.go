@@ -125,8 +125,8 @@ func (m *Member) leaderAndISR(ctx context.Context, req *kmsg.LeaderAndISRRequest
 // to the leader, and only if another member can take over, so that one replica still serves reads if all
 // disks fill up. A leader with a damaged log counts as offline until it has handed over.
 func (m *Member) countsAsOffline(p *partition.Partition) bool {
-	r, memberBehind := p.RoleAndISRMemberBehind()
-	r = cmp.Or(p.DeferredRole(), r) // The controller expects the answer for the state that it has sent.
+	r, memberBehind := p.Roles.CurrentAndISRMemberBehind()
+	r = cmp.Or(p.Roles.Deferred(), r) // The controller expects the answer for the state that it has sent.
 	damaged := p.UnfitForRole() || p.HasLocalDamage()
 	canHandOver := r.Leading && len(r.ISR) > 1
 	return p.Offline() || p.Config().Tiering.Unavailable || damaged && canHandOver ||
