@@ -29,21 +29,17 @@ type Partition struct {
 	config        atomic.Pointer[Config]
 	hw            atomic.Int64
 	failedRepairs atomic.Pointer[FailedRepairs]
-	doubt         atomic.Uint32 // a replica.Doubt; lowered only under mu
-	endAfterDoubt atomic.Int64  // the end of the log when the doubt was last lowered
-	savedStart    atomic.Int64  // a LeaderStart that is known to be durable; see ExpiredLocally
-	lowestRead    atomic.Int64  // see TrackLowestRead; the offset plus one, or 0
-	purgedEnd     atomic.Int64  // see PurgedEnd
-	retriesSync   atomic.Bool   // see retrySync
+	savedStart    atomic.Int64 // a LeaderStart that is known to be durable; see ExpiredLocally
+	lowestRead    atomic.Int64 // see TrackLowestRead; the offset plus one, or 0
+	purgedEnd     atomic.Int64 // see PurgedEnd
+	retriesSync   atomic.Bool  // see retrySync
 	missing       atomic.Pointer[[]startup.Gap]
 	unfitness     atomic.Pointer[Unfitness]
 
 	mu            sync.Mutex
-	matched       *matchedLeader // see updateDoubtAfterFetch
 	removed       bool
-	appliedConfig *Config           // The log has this configuration or a newer one; see ApplyConfig.
-	leader        *replica.Leader   // nil unless leading
-	recovery      *replica.Recovery // while catching up
+	appliedConfig *Config         // The log has this configuration or a newer one; see ApplyConfig.
+	leader        *replica.Leader // nil unless leading
 
 	producers producerState
 
@@ -54,6 +50,8 @@ type Partition struct {
 	Fetches FetchWaiters
 
 	Roles Roles
+
+	doubt doubtState
 
 	Traffic Traffic
 }

@@ -2,7 +2,6 @@ package partition
 
 import (
 	"slices"
-	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/replica"
@@ -10,21 +9,15 @@ import (
 )
 
 // Doubt returns how likely it is that the replica lacks records that it once had.
-func (p *Partition) Doubt() replica.Doubt { return replica.Doubt(p.doubt.Load()) }
+func (p *Partition) Doubt() replica.Doubt { return p.doubt.get() }
 
 // SetDoubt is called with the doubt found on disk, before the replica takes a role.
-func (p *Partition) SetDoubt(d replica.Doubt) {
-	if log := p.Log(); log != nil && d < p.Doubt() {
-		p.endAfterDoubt.Store(int64(log.EndOffset()))
-	}
-	p.doubt.Store(uint32(d))
-}
+func (p *Partition) SetDoubt(d replica.Doubt) { p.doubt.set(d, p.Log()) }
 
 // DoubtSettled reports whether the doubt may be removed from the disk. The replica has then caught up and,
 // if it must sync its records, has synced those that it copied.
 func (p *Partition) DoubtSettled() bool {
-	return p.Doubt() == replica.NoDoubt &&
-		(p.offsetsAwaitingSync() == 0 || p.Log().SyncedEnd() >= batch.Offset(p.endAfterDoubt.Load()))
+	return p.Doubt() == replica.NoDoubt && (p.offsetsAwaitingSync() == 0 || p.doubt.copiesAreSynced(p.Log()))
 }
 
 // NeedsLeaderEnd returns the role of a follower that needs SetLeaderEnd to end its doubt, or nil. The
@@ -36,7 +29,7 @@ func (p *Partition) NeedsLeaderEnd() *Role {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r := p.Role()
-	if !r.Following || p.matched == nil || *p.matched != (matchedLeader{r.LeaderEpoch, -1}) {
+	if !r.Following || !p.doubt.needsLeaderEnd(r.LeaderEpoch) {
 		return nil
 	}
 	return r
@@ -46,24 +39,16 @@ func (p *Partition) NeedsLeaderEnd() *Role {
 func (p *Partition) SetLeaderEnd(leaderEpoch int32, end batch.Offset) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.LeaderEpoch() == leaderEpoch && p.matched != nil && p.matched.epoch == leaderEpoch {
-		p.matched.end = end
-		p.SetDoubt(p.Doubt().AfterFetch(replica.FetchOutcome{InISR: true, LogEnd: p.LEO(), LeaderEnd: end}))
+	if p.LeaderEpoch() == leaderEpoch {
+		p.doubt.setLeaderEnd(leaderEpoch, end, p.Log())
 	}
 }
 
 // catchUpOrLead applies a state that names this broker as the leader. If the replica is in doubt, or the
 // election was unclean, it first catches up with the others; see replica.Recovery. The caller holds mu.
 func (p *Partition) catchUpOrLead(state *meta.Partition, n *Notifications) {
-	switch old := p.Role(); {
-	case old.Leading || len(state.Replicas) == 1:
-		p.recovery = nil
-	case !old.CatchingUp || old.LeaderEpoch != state.LeaderEpoch:
-		p.recovery = replica.NewRecovery(time.Now(), p.doubtAsLeader(state), old.Partition, state, p.env.ZooKeeper)
-	case old.Recovering && !state.Recovering: // An operator has asked for an unclean election.
-		p.recovery.Force()
-	}
-	if p.recovery == nil {
+	mustCatchUp := p.doubt.onElection(p.Role(), state, p.Log(), p.env.ZooKeeper)
+	if !mustCatchUp {
 		p.becomeLeader(state, n)
 		return
 	}
@@ -76,7 +61,7 @@ func (p *Partition) WhileCatchingUp(leaderEpoch int32, fn func(*replica.Recovery
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if r := p.Role(); r.CatchingUp && r.LeaderEpoch == leaderEpoch {
-		fn(p.recovery, new(p.leaderView()))
+		fn(p.doubt.catchUp(), new(p.leaderView()))
 	}
 }
 
@@ -97,7 +82,7 @@ func (p *Partition) FinishCatchUp(leaderEpoch int32) {
 	var n Notifications
 	defer n.Wake()
 	p.WhileCatchingUp(leaderEpoch, func(*replica.Recovery, *replica.View) {
-		p.recovery = nil
+		p.doubt.endCatchUp()
 		p.becomeLeader(p.Role().Partition, &n)
 	})
 }

@@ -94,7 +94,8 @@ func (p *Partition) setRole(state *meta.Partition, active bool, n *Notifications
 
 // endRole drops the state of the previous role, and fails the requests that wait on it. The caller holds mu.
 func (p *Partition) endRole(n *Notifications) {
-	p.leader, p.recovery = nil, nil
+	p.leader = nil
+	p.doubt.endCatchUp()
 	p.failWaiters(kerr.NotLeaderOrFollower, n)
 }
 
