@@ -228,7 +228,7 @@ func (n *Node) reportDamage(r *health.Report) {
 		if n.broker.LogDirs().KeepsOffline(p) && len(r.KeptOffline) < health.MaxListed {
 			r.KeptOffline = append(r.KeptOffline, healthID(p))
 		}
-		if p.AwaitsRoom() && len(r.AwaitingRoom) < health.MaxListed {
+		if p.Damage.AwaitsRoom() && len(r.AwaitingRoom) < health.MaxListed {
 			r.AwaitingRoom = append(r.AwaitingRoom, healthID(p))
 		}
 		if p.Offline() || len(r.Damage) == health.MaxListed {
@@ -238,11 +238,11 @@ func (n *Node) reportDamage(r *health.Report) {
 		if holes := p.Log().Holes(); len(holes) > 0 {
 			hole := holes[0]
 			damage.First, damage.Next = int64(hole.First), int64(hole.Next)
-			damage.Permanent = len(p.Role().Replicas) == 1 || p.FailedRepairs()[hole].Damage == replica.DamagePermanent
+			damage.Permanent = len(p.Role().Replicas) == 1 || p.Damage.FailedRepairs()[hole].Damage == replica.DamagePermanent
 		} else if gaps := p.Gaps(); len(gaps) > 0 {
 			damage.First, damage.Next, damage.Permanent = int64(gaps[0].First), int64(gaps[0].Next), gaps[0].Lost
-		} else if p.AwaitsReplacement() {
-			damage.Permanent = p.LacksLostRecords()
+		} else if p.Damage.AwaitsReplacement() {
+			damage.Permanent = p.Damage.LacksLostRecords()
 		} else {
 			continue
 		}

@@ -17,7 +17,7 @@ func TestTombstoneIsHeldWhileACoordinatorLoadsAndThenRemoved(t *testing.T) {
 	}
 	put("doomed", "1")
 	put("doomed", "-")
-	release := p.HoldDeletes()
+	release := p.Tombstones.Hold()
 	for range 3 {
 		for range 10 {
 			put("filler", "x")

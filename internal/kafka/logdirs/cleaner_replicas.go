@@ -79,7 +79,7 @@ func (r *replicaPoll) close() {
 // the offset is math.MaxInt64. If the progress of any replica is unknown, or a coordinator on this broker is
 // loading p, the result has an error and the offset -1, so that all tombstones are kept.
 func (r *replicaPoll) slowest(p *partition.Partition) replicaProgress {
-	if p.DeletesHeld() {
+	if p.Tombstones.Held() {
 		return replicaProgress{r.set.cfg.NodeID, -1, errors.New("a coordinator on this broker is loading its state from the log")}
 	}
 	role := p.Role()

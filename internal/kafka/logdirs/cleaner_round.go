@@ -381,7 +381,7 @@ func (r *round) rewriteGroup(i, n int, legacyHorizon int64) error {
 			return r.errorOrChanged(i, err)
 		}
 	}
-	r.p.RaisePurgedEnd(r.filter.Gate.PurgedEnd)
+	r.p.Tombstones.RaisePurgedEnd(r.filter.Gate.PurgedEnd)
 	return w.Finish()
 }
 

@@ -90,7 +90,7 @@ func (s *Set) readmit(review *storage.Review, due map[*partition.Partition]bool)
 	suitable, deadline := s.suitableDirs(), time.Now().Add(topicIDTimeout)
 	for _, p := range admitted {
 		s.log.Info("opening a replica that was offline: by the current metadata it hides no record", "partition", p.String())
-		p.SetMissing(review.Plan.Missing[nameOf(p)])
+		p.Damage.SetMissing(review.Plan.Missing[nameOf(p)])
 		d, err := s.chooseDir(p, suitable, false, deadline)
 		if err != nil {
 			s.log.Error("a partition is offline", "partition", p.String(), "error", err)

@@ -143,7 +143,7 @@ func (s *Set) isSuperseded(stray string) bool {
 	folder, ok := logdir.ParseReplacedFolder(stray, p.ID())
 	log := p.Log()
 	inSync := p.DoubtSettled() && p.Role().InISR(s.cfg.NodeID) && p.HW() >= folder.End
-	intact := len(log.Holes()) == 0 && len(p.Gaps()) == 0 && !p.AwaitsReplacement()
+	intact := len(log.Holes()) == 0 && len(p.Gaps()) == 0 && !p.Damage.AwaitsReplacement()
 	if !ok || !inSync || !intact {
 		return false
 	}

@@ -63,7 +63,7 @@ func (s *Set) UnreadableLogs() map[*partition.Partition]Unreadable {
 		holes := p.Log().Holes()
 		anyDamaged = anyDamaged || len(holes) > 0 || len(p.Gaps()) > 0
 		for _, hole := range holes {
-			if p.FailedRepairs()[hole].CopyDiffers {
+			if p.Damage.FailedRepairs()[hole].CopyDiffers {
 				offsets := logdir.Range{First: hole.First, Next: hole.Next}
 				found[p] = Unreadable{Unreadable: seglog.Unreadable{Err: hole, Range: offsets}, Dir: DirOf(p)}
 			}

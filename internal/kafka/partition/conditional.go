@@ -101,7 +101,7 @@ func (p *Partition) writeCopied(records []byte, n *Notifications) kerr.Code {
 	for v, rest, err := batch.Next(records); err == nil; v, rest, err = batch.Next(rest) {
 		v.SetLeaderEpoch(batch.Epoch(p.LeaderEpoch()))
 		if v.Count() <= v.LastOffsetDelta() { // The source had a gap here.
-			p.RaisePurgedEnd(v.LastOffset() + 1)
+			p.Tombstones.RaisePurgedEnd(v.LastOffset() + 1)
 		}
 	}
 	end := p.LEO()

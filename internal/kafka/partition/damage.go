@@ -1,17 +1,36 @@
 package partition
 
 import (
+	"sync/atomic"
+
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/core/startup"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
+// Damage records what is known to be wrong with a replica's log, beyond the holes that the log itself lists.
+// The start and package repair write most of it, and requests read it. It needs no lock.
+//
+// Invariant: a stored value is never modified, only replaced, so a reader always sees a whole one.
+type Damage struct {
+	// missing has the log's gaps, in order. It changes when segments are found missing, when their records
+	// turn out to be lost, and when the log is replaced. It may include offsets that were deleted since.
+	missing atomic.Pointer[[]startup.Gap]
+	// unfitness is set while the log awaits a replacement, and nil otherwise.
+	unfitness atomic.Pointer[Unfitness]
+	// failedRepairs is replaced after each round of attempts to fill the log's holes.
+	failedRepairs atomic.Pointer[FailedRepairs]
+	// lowestRead is one more than the lowest offset that consumers have fetched since the scrub last looked,
+	// or 0 if they have fetched none.
+	lowestRead atomic.Int64
+}
+
 // FailedRepair is the outcome of the latest attempt to fill a hole.
 type FailedRepair struct {
 	Damage      replica.Damage
 	LeaderEpoch int32
-	Withdraw    bool // see replica.ShouldWithdraw
+	Withdraw    bool // The follower leaves the ISR, as replica.ShouldWithdraw has decided.
 	CopyDiffers bool // Another replica has the range, but only a new log can take its batches.
 }
 
@@ -19,18 +38,26 @@ type FailedRepair struct {
 type FailedRepairs map[*seglog.HoleError]FailedRepair
 
 // FailedRepairs returns what SetFailedRepairs stored. The caller must not modify it.
-func (p *Partition) FailedRepairs() FailedRepairs {
-	if failed := p.failedRepairs.Load(); failed != nil {
+func (d *Damage) FailedRepairs() FailedRepairs {
+	if failed := d.failedRepairs.Load(); failed != nil {
 		return *failed
 	}
 	return nil
 }
 
 // SetFailedRepairs replaces the entries of all holes.
-func (p *Partition) SetFailedRepairs(failed FailedRepairs) { p.failedRepairs.Store(&failed) }
+func (d *Damage) SetFailedRepairs(failed FailedRepairs) { d.failedRepairs.Store(&failed) }
+
+// storedGaps returns what SetMissing has stored.
+func (d *Damage) storedGaps() []startup.Gap {
+	if gaps := d.missing.Load(); gaps != nil {
+		return *gaps
+	}
+	return nil
+}
 
 // SetMissing sets the log's gaps.
-func (p *Partition) SetMissing(gaps []startup.Gap) { p.missing.Store(&gaps) }
+func (d *Damage) SetMissing(gaps []startup.Gap) { d.missing.Store(&gaps) }
 
 // Unfitness says which duties a replica leaves to the others while its log awaits a replacement.
 type Unfitness struct {
@@ -41,27 +68,8 @@ type Unfitness struct {
 	LacksRoom   bool // The disk has no room for the new log.
 }
 
-// SetUnfitness marks the log as awaiting a replacement, or with nil ends that.
-func (p *Partition) SetUnfitness(u *Unfitness) { p.unfitness.Store(u) }
-
-// AwaitsReplacement reports whether the log has damage that cannot be repaired in place.
-func (p *Partition) AwaitsReplacement() bool { return p.unfitness.Load() != nil }
-
-// LacksLostRecords reports whether such damage is in records that no other replica has.
-func (p *Partition) LacksLostRecords() bool {
-	u := p.unfitness.Load()
-	return u != nil && u.Lost
-}
-
-// AwaitsRoom reports whether the replacement of the log waits for disk space.
-func (p *Partition) AwaitsRoom() bool {
-	u := p.unfitness.Load()
-	return u != nil && u.LacksRoom
-}
-
-// UnfitForRole reports whether the replica gives up its present role; see Unfitness.
-func (p *Partition) UnfitForRole() bool {
-	u, role := p.unfitness.Load(), p.Role()
+// rulesOut reports whether the replica gives up a role. u may be nil.
+func (u *Unfitness) rulesOut(role *Role) bool {
 	if u == nil {
 		return false
 	}
@@ -71,17 +79,37 @@ func (p *Partition) UnfitForRole() bool {
 	return u.HandOver && u.LeaderEpoch == role.LeaderEpoch
 }
 
+func (d *Damage) currentUnfitness() *Unfitness { return d.unfitness.Load() }
+
+// SetUnfitness marks the log as awaiting a replacement, or with nil ends that.
+func (d *Damage) SetUnfitness(u *Unfitness) { d.unfitness.Store(u) }
+
+// AwaitsReplacement reports whether the log has damage that cannot be repaired in place.
+func (d *Damage) AwaitsReplacement() bool { return d.unfitness.Load() != nil }
+
+// LacksLostRecords reports whether such damage is in records that no other replica has.
+func (d *Damage) LacksLostRecords() bool {
+	u := d.unfitness.Load()
+	return u != nil && u.Lost
+}
+
+// AwaitsRoom reports whether the replacement of the log waits for disk space.
+func (d *Damage) AwaitsRoom() bool {
+	u := d.unfitness.Load()
+	return u != nil && u.LacksRoom
+}
+
 // TrackLowestRead remembers the lowest offset that consumers have fetched, so that the scrub can verify the
 // checksums there early: a consumer may be stuck at a damaged batch. It is only a hint, so it tolerates
 // races.
-func (p *Partition) TrackLowestRead(offset batch.Offset) {
-	if lowest := p.lowestRead.Load(); lowest == 0 || int64(offset)+1 < lowest {
-		p.lowestRead.Store(int64(offset) + 1)
+func (d *Damage) TrackLowestRead(offset batch.Offset) {
+	if lowest := d.lowestRead.Load(); lowest == 0 || int64(offset)+1 < lowest {
+		d.lowestRead.Store(int64(offset) + 1)
 	}
 }
 
 // LowestRead returns the lowest offset that TrackLowestRead has seen since ForgetReads, or -1.
-func (p *Partition) LowestRead() batch.Offset { return batch.Offset(p.lowestRead.Load() - 1) }
+func (d *Damage) LowestRead() batch.Offset { return batch.Offset(d.lowestRead.Load() - 1) }
 
 // ForgetReads resets LowestRead.
-func (p *Partition) ForgetReads() { p.lowestRead.Store(0) }
+func (d *Damage) ForgetReads() { d.lowestRead.Store(0) }

@@ -19,10 +19,11 @@ import (
 // ErrMissing means that a reader has met a gap.
 var ErrMissing = fmt.Errorf("%w: segments are missing", seglog.ErrCorrupt)
 
-// Missing returns what SetMissing has stored, in order. The caller must not modify it.
+// Missing returns what Damage.SetMissing has stored, in order, or nil if the replica has no log. The caller
+// must not modify it.
 func (p *Partition) Missing() []startup.Gap {
-	if gaps := p.missing.Load(); gaps != nil && p.Log() != nil {
-		return *gaps
+	if gaps := p.Damage.storedGaps(); gaps != nil && p.Log() != nil {
+		return gaps
 	}
 	return nil
 }
@@ -54,7 +55,7 @@ func (p *Partition) DropMissingSegments() (dropped bool, err error) {
 // addGaps records new gaps, in memory and for the next start. The caller holds mu.
 func (p *Partition) addGaps(lost []logdir.Range) error {
 	gaps := startup.AddGaps(p.Missing(), lost)
-	p.SetMissing(gaps)
+	p.Damage.SetMissing(gaps)
 	for _, offsets := range lost {
 		p.env.Log.Warn("the log goes on without segments that were removed while the node ran; to put their files back, stop the node first",
 			"partition", p.String(), "firstOffset", offsets.First, "lastOffset", offsets.Next-1)

@@ -29,6 +29,9 @@ func (l Leadership) InheritedEnd() batch.Offset {
 	return l.LEO()
 }
 
+// HoldDeletes is Tombstones.Hold, for a coordinator that loads its state.
+func (l Leadership) HoldDeletes() (release func()) { return l.Tombstones.Hold() }
+
 // MaxBatchBytes returns the size of the largest batch that the partition accepts.
 func (l Leadership) MaxBatchBytes() int {
 	cfg := l.Config()

@@ -8,7 +8,6 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/replica"
-	"github.com/kalda/kalda/internal/core/startup"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
@@ -25,16 +24,11 @@ type Partition struct {
 	id     meta.UUID
 	number int32
 
-	location      atomic.Pointer[logLocation]
-	config        atomic.Pointer[Config]
-	hw            atomic.Int64
-	failedRepairs atomic.Pointer[FailedRepairs]
-	savedStart    atomic.Int64 // a LeaderStart that is known to be durable; see ExpiredLocally
-	lowestRead    atomic.Int64 // see TrackLowestRead; the offset plus one, or 0
-	purgedEnd     atomic.Int64 // see PurgedEnd
-	retriesSync   atomic.Bool  // see retrySync
-	missing       atomic.Pointer[[]startup.Gap]
-	unfitness     atomic.Pointer[Unfitness]
+	location    atomic.Pointer[logLocation]
+	config      atomic.Pointer[Config]
+	hw          atomic.Int64
+	savedStart  atomic.Int64 // a LeaderStart that is known to be durable; see ExpiredLocally
+	retriesSync atomic.Bool  // see retrySync
 
 	mu            sync.Mutex
 	removed       bool
@@ -43,8 +37,6 @@ type Partition struct {
 
 	producers producerState
 
-	deleteHolds atomic.Int32 // see HoldDeletes
-
 	waiters offsetWaiters
 
 	Fetches FetchWaiters
@@ -52,6 +44,10 @@ type Partition struct {
 	Roles Roles
 
 	doubt doubtState
+
+	Damage Damage
+
+	Tombstones Tombstones
 
 	Traffic Traffic
 }

@@ -25,7 +25,7 @@ func (p *Partition) CanRepair(role *Role, hole *seglog.HoleError) bool {
 func (p *Partition) HasLocalDamage() bool {
 	return !p.Offline() && slices.ContainsFunc(p.Log().Holes(), func(hole *seglog.HoleError) bool {
 		role := p.Role()
-		last, failed := p.FailedRepairs()[hole]
+		last, failed := p.Damage.FailedRepairs()[hole]
 		if role.Leading && (!failed || last.LeaderEpoch != role.LeaderEpoch) {
 			return false
 		}
@@ -45,7 +45,7 @@ func (p *Partition) holeKeepingOutOfISR() *seglog.HoleError {
 		return nil
 	}
 	for _, hole := range p.Log().Holes() {
-		last, failed := p.FailedRepairs()[hole]
+		last, failed := p.Damage.FailedRepairs()[hole]
 		if p.CanRepair(role, hole) && (last.Withdraw || !failed && !role.InISR(p.env.NodeID)) {
 			return hole
 		}
@@ -82,7 +82,7 @@ func (p *Partition) ReportChecksumError(at batch.Offset) kerr.Code {
 
 // awaitsRepair reports whether another replica may still have the records of a hole.
 func (p *Partition) awaitsRepair(hole *seglog.HoleError) bool {
-	return len(p.Role().Replicas) > 1 && p.FailedRepairs()[hole].Damage != replica.DamagePermanent
+	return len(p.Role().Replicas) > 1 && p.Damage.FailedRepairs()[hole].Damage != replica.DamagePermanent
 }
 
 // Repair fills a hole with the entries that another replica sent in a leader epoch.

@@ -178,7 +178,10 @@ func (r *Replacement) attach() {
 		p.SetLog(p.Dir(), r.Target(), p.HW())
 		_ = p.reportIfError("loading producers", p.loadProducers())
 	}
-	p.SetMissing(r.gaps)
-	p.SetUnfitness(nil)
+	p.Damage.SetMissing(r.gaps)
+	p.Damage.SetUnfitness(nil)
 	p.Fetches.wakeConsumers()
 }
+
+// UnfitForRole reports whether the replica gives up its present role; see Unfitness.
+func (p *Partition) UnfitForRole() bool { return p.Damage.currentUnfitness().rulesOut(p.Role()) }

@@ -59,7 +59,7 @@ func (q *fetch) readConverted(f *fetchPartition, limit int, minOne bool) {
 		c.Magic = 1
 	}
 	if !f.hosted.IsRemote(f.offset) {
-		f.hosted.TrackLowestRead(f.offset)
+		f.hosted.Damage.TrackLowestRead(f.offset)
 	}
 	switch err := q.convertLog(&c, f); {
 	case err == nil || len(c.Set) > 0: // An error after some messages is left for the next fetch to report.

@@ -575,7 +575,7 @@ func (q *fetch) readSlice(f *fetchPartition, from batch.Offset, limit int, minOn
 		s, err = p.Log().Read(from, f.bound, max(limit, 0), minOne)
 	}
 	if justAppended == nil && q.replicaID < 0 && !errors.Is(err, seglog.ErrOffsetOutOfRange) {
-		p.TrackLowestRead(from)
+		p.Damage.TrackLowestRead(from)
 	}
 	switch {
 	case err != nil || !q.readCommitted:

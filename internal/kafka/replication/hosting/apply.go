@@ -213,7 +213,7 @@ func (h *Host) updateTopic(
 			}
 			p = partition.New(h.cfg.Env, t, int32(n), cfg)
 			name := logdir.TopicPartition{Topic: t.Name, Partition: int32(n)}
-			p.SetMissing(h.cfg.Missing[name])
+			p.Damage.SetMissing(h.cfg.Missing[name])
 			delete(h.cfg.Missing, name)
 			created = append(created, p)
 		}

@@ -61,7 +61,7 @@ func (r *repairer) reviewGaps(ctx context.Context, s *sources) (open []*supply) 
 			r.limitedLog.Warn("cannot record which offsets are missing", "partition", p.String(), "error", err)
 		}
 	}
-	p.SetMissing(kept)
+	p.Damage.SetMissing(kept)
 	return open
 }
 

@@ -95,7 +95,7 @@ func startRebuild(ctx context.Context, s *sources, dir *logdirs.Dir) (b *rebuild
 	if b.Replacement, err = dir.StartReplacement(p, old, start, prefix); err != nil {
 		return nil, err
 	}
-	b.releaseDeletes = p.HoldDeletes()
+	b.releaseDeletes = p.Tombstones.Hold()
 	return b, nil
 }
 

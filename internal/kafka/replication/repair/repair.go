@@ -118,7 +118,7 @@ func (r *repairer) repairAll(ctx context.Context, p *partition.Partition) (ok bo
 	ok, failed := true, partition.FailedRepairs{}
 	for _, hole := range holes {
 		role := p.Role()
-		last, known := p.FailedRepairs()[hole]
+		last, known := p.Damage.FailedRepairs()[hole]
 		if known {
 			failed[hole] = last
 		}
@@ -132,7 +132,7 @@ func (r *repairer) repairAll(ctx context.Context, p *partition.Partition) (ok bo
 				"firstOffset", hole.First, "lastOffset", hole.Next-1, "error", err)
 		}
 	}
-	p.SetFailedRepairs(failed)
+	p.Damage.SetFailedRepairs(failed)
 	return ok
 }
 

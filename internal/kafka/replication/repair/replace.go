@@ -101,7 +101,7 @@ func (r *repairer) updateJobs(clients *peerlog.Clients) {
 
 func (r *repairer) endJob(j *job) {
 	j.discard()
-	j.p.SetUnfitness(nil)
+	j.p.Damage.SetUnfitness(nil)
 	r.OnDamage(j.p)
 	delete(r.jobs, j.p)
 }
@@ -195,7 +195,7 @@ func (r *repairer) updateUnfitness(j *job) {
 	} else if j.state.Leader == r.NodeID && time.Since(j.handedOverAt) > handOverInterval {
 		u.HandOver, u.LeaderEpoch, j.handedOverAt = true, j.state.LeaderEpoch, time.Now()
 	}
-	j.p.SetUnfitness(new(*u))
+	j.p.Damage.SetUnfitness(new(*u))
 	r.OnDamage(j.p)
 }
 

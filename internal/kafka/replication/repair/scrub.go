@@ -272,14 +272,14 @@ const maxConsumerChecks = 4
 func (r *repairer) checkSlowestConsumers() {
 	var fetched []*partition.Partition
 	for p := range r.Table().Partitions() { // Without another replica, damage is still logged and withheld.
-		if p.LowestRead() >= 0 && !p.Offline() {
+		if p.Damage.LowestRead() >= 0 && !p.Offline() {
 			fetched = append(fetched, p)
 		}
 	}
 	for _, i := range rand.Perm(len(fetched))[:min(len(fetched), maxConsumerChecks)] {
 		p := fetched[i]
-		from := p.LowestRead()
-		p.ForgetReads()
+		from := p.Damage.LowestRead()
+		p.Damage.ForgetReads()
 		if next, read := r.scrubUnlessStalled(p, from); read < scrubStep {
 			r.scrubUnlessStalled(p, next) // A step ends before damage, and the next one reports it.
 		}
