@@ -178,7 +178,7 @@ func (p *Partition) write(v batch.View, o AppendOptions, n *Notifications) Appen
 	err := p.appendToLog(o.NowMs, v)
 	if p.LEO() > base { // The batch is in the log even if the flush after it failed.
 		err = errors.Join(err, p.recordProducer(v))
-		p.noteWrites(base, o.NowMs)
+		p.producers.noteWrites(base, o.NowMs)
 		p.Fetches.resumeFollowers(p.leader)
 	}
 	switch {

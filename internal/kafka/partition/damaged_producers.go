@@ -23,20 +23,20 @@ import (
 // replayedHoles verifies the batch at offset o, if it was replayed, and returns the holes that may have
 // affected the producer state.
 func (p *Partition) replayedHoles(o batch.Offset) []*seglog.HoleError {
-	if o >= p.LogStart() && o < p.producers.replayedTo {
+	if o >= p.LogStart() && p.producers.wasReplayed(o) {
 		if _, _, err := p.Log().Scrub(o, 1); err != nil {
 			_ = p.ReportStorageError("verifying a batch", err)
 		}
 	}
 	return slices.DeleteFunc(p.Log().Holes(), func(h *seglog.HoleError) bool {
-		return h.First >= p.producers.replayedTo
+		return !p.producers.wasReplayed(h.First)
 	})
 }
 
 // holesOfProducer returns the holes that may have affected a producer's epoch, sequence and transaction.
 func (p *Partition) holesOfProducer(id int64) []*seglog.HoleError {
 	basis, known := p.producers.Basis(id)
-	if !known || basis >= p.producers.replayedTo {
+	if !known || !p.producers.wasReplayed(basis) {
 		return nil
 	}
 	return p.replayedHoles(basis)

@@ -71,7 +71,7 @@ func (p *Partition) AppendFetched(leaderEpoch int32, offset batch.Offset, f Fetc
 		}
 		switch err := p.reportIfError("append", p.appendReplicated(ordered, f.LogStart)); {
 		case err == nil:
-			p.noteWrites(max(offset, f.HighWatermark), p.env.Now().UnixMilli())
+			p.producers.noteWrites(max(offset, f.HighWatermark), p.env.Now().UnixMilli())
 			if askLeader := p.doubt.afterFetch(p.env.NodeID, p.Role(), p.Log(), f); askLeader {
 				p.env.AskLeaderEnd()
 			}

@@ -16,40 +16,42 @@ import (
 // ErrOffline is returned for a partition whose log directory has failed.
 var ErrOffline = errors.New("the log's directory is offline")
 
-// Partition is this broker's replica of one partition. Locks are taken in this order: mu, the log's locks,
-// and waiting.List. The atomic fields can be read without a lock. mu guards the fields in its own block.
+// Partition is this broker's replica of one partition. Most of its state is in parts, each of which owns its
+// fields and says what guards them. Partition holds the mutex and the log, and coordinates the parts.
+//
+// Locks are taken in this order: mu, the log's locks, and waiting.List.
 type Partition struct {
+	// These never change.
 	env    *Env
 	topic  string
 	id     meta.UUID
 	number int32
 
-	location    atomic.Pointer[logLocation]
-	config      atomic.Pointer[Config]
-	hw          atomic.Int64
-	savedStart  atomic.Int64 // a LeaderStart that is known to be durable; see ExpiredLocally
-	retriesSync atomic.Bool  // see retrySync
+	// These can be read without a lock. Every request reads the first four, so they are adjacent.
+	location   atomic.Pointer[logLocation] // never nil; changes when the log is opened, moved or replaced
+	Roles      Roles                       // the current role, and what is known about the next
+	config     atomic.Pointer[Config]      // the topic's newest configuration
+	hw         atomic.Int64                // the high watermark; falls only when the log loses records
+	Damage     Damage                      // the log's gaps, its failed repairs and its need of a replacement
+	Tombstones Tombstones                  // how compaction may remove tombstones and markers
+	// savedStart is the log's LeaderStart when a follower last found that durable, on reporting its position.
+	// A truncation below it lowers it.
+	savedStart atomic.Int64
+	// retriesSync is set while a timer is due to ask again for a sync that could not be attempted.
+	retriesSync atomic.Bool
 
+	// mu serializes appends, truncations and changes of role. It guards the fields below it, except where a
+	// part says otherwise.
 	mu            sync.Mutex
-	removed       bool
-	appliedConfig *Config         // The log has this configuration or a newer one; see ApplyConfig.
-	leader        *replica.Leader // nil unless leading
+	removed       bool            // set for good by Remove
+	appliedConfig *Config         // set by ApplyConfig; the log has this configuration or a newer one
+	leader        *replica.Leader // the followers' progress and the ISR; nil unless leading
+	doubt         doubtState      // whether the replica may lack records, and its catch-up
+	waiters       offsetWaiters   // the appends and DeleteRecords requests that wait for a watermark
+	producers     producerState   // the producers' sequences and open transactions
+	Fetches       FetchWaiters    // the fetches that wait for a change
 
-	producers producerState
-
-	waiters offsetWaiters
-
-	Fetches FetchWaiters
-
-	Roles Roles
-
-	doubt doubtState
-
-	Damage Damage
-
-	Tombstones Tombstones
-
-	Traffic Traffic
+	Traffic Traffic // counters, which need no lock
 }
 
 // logLocation is the log and its directory. A move to another directory replaces both at once.

@@ -19,7 +19,7 @@ func (p *Partition) roll(nowMs int64) error {
 
 // snapshotProducers writes a snapshot during a checkpoint, if the log has grown enough since the last one.
 func (p *Partition) snapshotProducers(log *seglog.Log, crowded bool) {
-	if !p.producers.loaded.Load() || p.Log() != log { // During a move, the other directory may hang.
+	if !p.producers.isLoaded() || p.Log() != log { // During a move, the other directory may hang.
 		return
 	}
 	p.mu.Lock()
@@ -43,7 +43,7 @@ func (p *Partition) writeProducerSnapshot() {
 		}
 		return
 	}
-	p.producers.batchesSinceSnapshot = 0
+	p.producers.onSnapshot()
 }
 
 // SyncProducerSnapshot makes a producer snapshot at offset o durable, where o is the base offset of a

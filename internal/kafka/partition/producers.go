@@ -21,7 +21,7 @@ const MaxReplay = 1000
 // It expires no producers. A producer's age comes from the timestamps of its records. One that copies old
 // records would therefore expire at every crash or truncation, which is exactly when it retries.
 func (p *Partition) loadProducers() error {
-	if p.producers.loaded.Load() {
+	if p.producers.isLoaded() {
 		return nil
 	}
 	log := p.Log()
@@ -40,12 +40,12 @@ func (p *Partition) loadProducers() error {
 // producersReplaced reports whether a truncation, a move or a repair has replaced the log or its producer
 // state since the caller read them. The caller holds mu.
 func (p *Partition) producersReplaced(log *seglog.Log, producers *replica.Producers) bool {
-	return !p.producers.loaded.Load() || p.producers.Producers != producers || p.Log() != log
+	return !p.producers.isStill(producers) || p.Log() != log
 }
 
 // LoadProducers loads the producer state, which makes LSO exact.
 func (p *Partition) LoadProducers() error {
-	if p.producers.loaded.Load() {
+	if p.producers.isLoaded() {
 		return nil
 	}
 	p.mu.Lock()
@@ -56,20 +56,11 @@ func (p *Partition) LoadProducers() error {
 // recordProducer applies an appended batch to the producer state. If an abort cannot be indexed, the state is
 // dropped: loading it again repairs the index before anybody reads past the marker. The caller holds mu.
 func (p *Partition) recordProducer(v batch.View) error {
-	p.producers.batchesSinceSnapshot++
-	err := p.indexAborted(p.producers.Append(v))
+	err := p.indexAborted(p.producers.record(v))
 	if err != nil {
 		p.producers.invalidate()
 	}
 	return err
-}
-
-// noteWrites restarts the expiry of the producers that have written from offset first on. A follower counts
-// only batches that were not committed yet, because the others may be of any age. The caller holds mu.
-func (p *Partition) noteWrites(first batch.Offset, nowMs int64) {
-	if p.producers.loaded.Load() {
-		p.producers.NoteWrites(first, nowMs)
-	}
 }
 
 // indexAborted adds a, if it is not nil, to the transaction index, which ignores repetitions.
@@ -89,8 +80,8 @@ func indexEntryOf(a *replica.Aborted) seglog.AbortedTxn {
 // updateLastStable recomputes the last stable offset after the high watermark or the log start has moved, and
 // resumes the partition in consumers' sessions, which report these offsets. The caller holds mu.
 func (p *Partition) updateLastStable() {
-	if p.producers.loaded.Load() {
-		p.producers.lso.Store(int64(p.producers.LastStable(p.HW(), p.LogStart())))
+	if p.producers.isLoaded() {
+		p.producers.updateStableBound(p.HW(), p.LogStart())
 	}
 	p.Fetches.resumeConsumers()
 }
@@ -98,15 +89,15 @@ func (p *Partition) updateLastStable() {
 // LSO returns the last stable offset to report. It is the high watermark until the producers are loaded, so
 // reads must use Bound instead.
 func (p *Partition) LSO() batch.Offset {
-	if !p.producers.loaded.Load() {
+	if !p.producers.isLoaded() {
 		return p.HW()
 	}
-	return batch.Offset(p.producers.lso.Load())
+	return p.producers.stableBound()
 }
 
 // ExpireProducers forgets the producers that have been idle for producer.id.expiration.ms.
 func (p *Partition) ExpireProducers(nowMs int64) {
-	if !p.producers.loaded.Load() {
+	if !p.producers.isLoaded() {
 		return
 	}
 	p.mu.Lock()
@@ -133,7 +124,7 @@ func (p *Partition) ActiveProducers() ([]batch.ProducerEntry, kerr.Code) {
 func (p *Partition) LastWriteOfProducer(id int64) (compact.LastWrite, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.producers.loaded.Load() {
+	if !p.producers.isLoaded() {
 		return compact.LastWrite{Unknown: true}, true
 	}
 	data, epoch, ok := p.producers.Last(id)
@@ -181,7 +172,7 @@ func (p *Partition) BeginVerification(producer int64, epoch int16, addsPartition
 func (p *Partition) CancelVerification(producer int64, g replica.Guard) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.producers.loaded.Load() {
+	if p.producers.isLoaded() {
 		p.producers.Unverified(producer, g)
 	}
 }

@@ -34,7 +34,7 @@ func (p *Partition) Bound(isolation Isolation) batch.Offset {
 	case ReadLogEnd:
 		return p.LEO()
 	case ReadCommitted:
-		return batch.Offset(p.producers.lso.Load())
+		return p.producers.stableBound()
 	}
 	return p.HW()
 }

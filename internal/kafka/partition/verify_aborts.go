@@ -60,7 +60,9 @@ func (a *verifiedAborts) suffices(scan *replica.TxnScan, end batch.Offset) bool 
 
 // verifyAbortsOfSlice is VerifyAborts for a slice that was read between the offsets from and bound.
 func (p *Partition) verifyAbortsOfSlice(s *seglog.Slice, from, bound batch.Offset) error {
-	if verified := p.producers.aborts.Load(); s.Len() == 0 || verified != nil && from >= verified.replayedFrom {
+	verified := p.producers.verified()
+	indexedInThisRun := verified != nil && from >= verified.replayedFrom
+	if s.Len() == 0 || indexedInThisRun {
 		return nil
 	}
 	end, err := s.EndOffset()
@@ -79,7 +81,7 @@ func (p *Partition) VerifyAborts(from, to batch.Offset) error {
 	if err := p.LoadProducers(); err != nil {
 		return err
 	}
-	log, verified := p.Log(), p.producers.aborts.Load()
+	log, verified := p.Log(), p.producers.verified()
 	first := log.FirstSegmentBase()
 	if max(from, first) >= verified.replayedFrom {
 		return nil
@@ -101,7 +103,7 @@ func (p *Partition) VerifyAborts(from, to batch.Offset) error {
 	}
 	began := max(scan.Next, first)
 	err := p.continueScan(log, verified, scan, to)
-	replaced := p.Log() != log || !p.producers.loaded.Load() || p.producers.aborts.Load() != verified
+	replaced := p.Log() != log || !p.producers.isLoaded() || p.producers.verified() != verified
 	if replaced || log.FirstSegmentBase() > began {
 		return seglog.ErrChanged
 	}
