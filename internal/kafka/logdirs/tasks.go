@@ -133,7 +133,7 @@ func (d *Dir) deleteSegmentsBeforeStarts() {
 	s, now := d.set, d.set.cfg.Now().UnixMilli()
 	d.forEachPartition(func(p *partition.Partition) {
 		if !s.stopped() && !p.Offline() {
-			s.deleteSegments(p, func() (int, error) { return p.DeleteSegmentsBeforeStart(now) })
+			s.deleteSegments(p, func() (int, error) { return p.RetentionAt(now).DeleteBeforeStart() })
 		}
 	})
 }
@@ -271,7 +271,7 @@ func (d *Dir) applyRetention(selects func(*partition.Config) bool) {
 	s, now := d.set, d.set.cfg.Now().UnixMilli()
 	var due []*partition.Partition
 	d.forEachPartition(func(p *partition.Partition) {
-		if selects(p.Config()) && p.PrepareRetention(now) {
+		if selects(p.Config()) && p.RetentionAt(now).Prepare() {
 			due = append(due, p)
 		}
 	})
@@ -289,7 +289,7 @@ func (d *Dir) applyRetention(selects func(*partition.Config) bool) {
 }
 
 func (s *Set) applyRetentionTo(p *partition.Partition, nowMs int64) {
-	s.deleteSegments(p, func() (int, error) { return p.ApplyRetention(nowMs) })
+	s.deleteSegments(p, func() (int, error) { return p.RetentionAt(nowMs).Apply() })
 }
 
 // deleteSegments calls deletion, unless another goroutine is already deleting segments of p: a cleaner

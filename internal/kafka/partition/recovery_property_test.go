@@ -104,7 +104,7 @@ func (p process) retainBytes(limit int64) error {
 	config := p.Config().Log
 	config.RetentionBytes = limit
 	p.Log().SetConfig(config)
-	_, err := p.ApplyRetention(0)
+	_, err := p.RetentionAt(0).Apply()
 	return err
 }
 

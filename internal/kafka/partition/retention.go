@@ -10,18 +10,36 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// PrepareRetention reports whether ApplyRetention has work. If that work deletes records that the leader or
-// the remote tier may still have, PrepareRetention pins the log's LeaderStart, which must be written to a
-// checkpoint before the deletion. Call it for all partitions before the first ApplyRetention, so that one
-// checkpoint covers them all.
-func (p *Partition) PrepareRetention(nowMs int64) bool {
+// Retention deletes a replica's expired local segments. A deletion takes these steps, and holds the
+// partition's mu only during the first and the third:
+//
+//  1. sealExpired selects the segments.
+//  2. The state of their producers is made durable, and so is the leader's log start where that stays.
+//  3. beginDeletion checks that the selection still holds, and drops the segments from the log.
+//  4. The log finishes the deletion on disk.
+type Retention struct {
+	p     *Partition
+	nowMs int64
+	limit batch.Offset // Every segment that has an offset from here on is kept.
+}
+
+// RetentionAt returns the replica's retention as of the given time.
+func (p *Partition) RetentionAt(nowMs int64) Retention {
+	return Retention{p: p, nowMs: nowMs, limit: math.MaxInt64}
+}
+
+// Prepare reports whether Apply has work. If that work deletes records that the leader or the remote tier may
+// still have, Prepare pins the log's LeaderStart, which must be written to a checkpoint before the deletion.
+// Call it for all partitions before the first Apply, so that one checkpoint covers them all.
+func (r Retention) Prepare() bool {
+	p := r.p
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.removed {
 		return false
 	}
-	end, err := p.Log().ExpiredUpTo(nowMs, p.retentionBound())
-	if p.expiresLocally(end) {
+	end, err := p.Log().ExpiredUpTo(r.nowMs, p.retentionBound())
+	if r.expiresLocally(end) {
 		p.Log().PinLeaderStart()
 	}
 	return end != seglog.NoOffset || err != nil
@@ -29,49 +47,48 @@ func (p *Partition) PrepareRetention(nowMs int64) bool {
 
 // expiresLocally reports whether retention up to end deletes records that another replica or the remote tier
 // may still have. The caller holds mu.
-func (p *Partition) expiresLocally(end batch.Offset) bool {
+func (r Retention) expiresLocally(end batch.Offset) bool {
+	p := r.p
 	return (!p.IsLeader() || p.Log().Tiered() || p.HasGapIn(end-1, end)) && end > p.LogStart()
 }
 
-// ApplyRetention deletes the segments that are past retention and returns their number.
-func (p *Partition) ApplyRetention(nowMs int64) (deleted int, err error) {
-	return p.applyRetentionBefore(nowMs, math.MaxInt64)
+// DeleteBeforeStart is the part of Apply that depends on no retention setting: it deletes the segments whose
+// records have all been deleted.
+func (r Retention) DeleteBeforeStart() (deleted int, err error) {
+	r.limit = r.p.LogStart()
+	return r.Apply()
 }
 
-// DeleteSegmentsBeforeStart is the part of ApplyRetention that depends on no retention setting: it deletes
-// the segments whose records have all been deleted.
-func (p *Partition) DeleteSegmentsBeforeStart(nowMs int64) (deleted int, err error) {
-	return p.applyRetentionBefore(nowMs, p.LogStart())
-}
-
-// applyRetentionBefore keeps every segment that has an offset from limit on.
-func (p *Partition) applyRetentionBefore(nowMs int64, limit batch.Offset) (deleted int, err error) {
+// Apply deletes the segments that are past retention and returns their number.
+func (r Retention) Apply() (deleted int, err error) {
 	for {
-		n, err := p.applyRetentionStep(nowMs, limit)
+		n, err := r.step()
 		deleted += n
-		if n == 0 || err != nil || !p.Log().Tiered() {
+		if n == 0 || err != nil || !r.p.Log().Tiered() {
 			return deleted, err
 		}
 	}
 }
 
-// applyRetentionStep deletes the segments that sealExpired selects.
+// step deletes the segments that sealExpired selects.
 //
 // The state of their producers is made durable first. On a full disk, that takes space from the directory's
 // reserve. If the reserve is used up, or the log is damaged, the segments are deleted without a durable
 // snapshot, because waiting would never end.
-func (p *Partition) applyRetentionStep(nowMs int64, limit batch.Offset) (int, error) {
+func (r Retention) step() (int, error) {
+	p := r.p
 	log, end := p.Log(), seglog.NoOffset
 	var basis *Config
 	err := log.RetryIfDiskFull(func() (err error) {
-		if end, basis, err = p.sealExpired(nowMs, limit, p.roll); err != nil || end == seglog.NoOffset {
+		if end, basis, err = r.sealExpired(p.roll); err != nil || end == seglog.NoOffset {
 			return err
 		}
 		return p.SyncProducerSnapshot(end)
 	})
 	damaged := errors.Is(err, seglog.ErrCorrupt) || errors.Is(err, fs.ErrNotExist)
-	noSnapshot := end != seglog.NoOffset && (vfs.LacksSpace(err) || damaged) &&
-		(!p.Log().Tiered() || end <= p.LogStart()) // A transaction that spans both tiers needs the snapshot.
+	snapshotFailed := end != seglog.NoOffset && (vfs.LacksSpace(err) || damaged)
+	// A transaction that spans both tiers needs the snapshot.
+	noSnapshot := snapshotFailed && (!p.Log().Tiered() || end <= p.LogStart())
 	switch {
 	case errors.Is(err, seglog.ErrChanged), errors.Is(err, seglog.ErrClosed):
 		return 0, nil
@@ -79,7 +96,7 @@ func (p *Partition) applyRetentionStep(nowMs int64, limit batch.Offset) (int, er
 		p.env.Log.Warn("deleting segments without a durable producer snapshot: a crash may lose the state of their producers",
 			"partition", p.String(), "error", err)
 		// Without an inode for a new segment, the active one stays until the others have made room.
-		end, basis, err = p.sealExpired(nowMs, limit, log.RollWithoutSnapshot)
+		end, basis, err = r.sealExpired(log.RollWithoutSnapshot)
 		if err != nil && !vfs.IsFull(err) {
 			return 0, err
 		}
@@ -87,9 +104,9 @@ func (p *Partition) applyRetentionStep(nowMs int64, limit batch.Offset) (int, er
 		return 0, err
 	}
 	if !p.IsLeader() || log.Tiered() {
-		p.savePinnedStart(end)
+		r.savePinnedStart(end)
 	}
-	n, err := p.beginDeletion(log, end, basis, noSnapshot)
+	n, err := r.beginDeletion(log, end, basis, noSnapshot)
 	if n > 0 {
 		err = errors.Join(err, log.FinishDeletion())
 	}
@@ -105,20 +122,19 @@ func (p *Partition) applyRetentionStep(nowMs int64, limit batch.Offset) (int, er
 //
 // Of the segments whose records stay in the remote tier, it selects only one. A crash can interrupt a
 // deletion after any segment, and only the snapshot there knows the transactions that span both tiers.
-func (p *Partition) sealExpired(
-	nowMs int64, limit batch.Offset, roll func(int64) error,
-) (end batch.Offset, basis *Config, err error) {
+func (r Retention) sealExpired(roll func(int64) error) (end batch.Offset, basis *Config, err error) {
+	p := r.p
 	p.mu.Lock() // A roll encodes the producers.
 	defer p.mu.Unlock()
 	if p.removed {
 		return seglog.NoOffset, p.appliedConfig, nil
 	}
-	end, err = p.Log().ExpiredUpTo(nowMs, min(p.retentionBound(), limit))
+	end, err = p.Log().ExpiredUpTo(r.nowMs, min(p.retentionBound(), r.limit))
 	if err == nil && p.Log().Tiered() && end > p.LogStart() {
 		end, err = nextLocalStart(p.Log(), end)
 	}
 	if err == nil && end == p.LEO() {
-		err = roll(nowMs)
+		err = roll(r.nowMs)
 	}
 	return end, p.appliedConfig, err
 }
@@ -145,12 +161,13 @@ func nextLocalStart(log *seglog.Log, expired batch.Offset) (batch.Offset, error)
 
 // savePinnedStart spares deleteExpired a checkpoint under the mutex, and leaves any error to it. The leader
 // applies retention at about the same time, so its start often moves during the first attempt.
-func (p *Partition) savePinnedStart(end batch.Offset) {
+func (r Retention) savePinnedStart(end batch.Offset) {
+	p := r.p
 	const attempts = 3
 	for range attempts {
 		p.mu.Lock()
 		log := p.Log()
-		if !p.removed && p.expiresLocally(end) {
+		if !p.removed && r.expiresLocally(end) {
 			log.PinLeaderStart()
 		}
 		p.mu.Unlock()
@@ -162,16 +179,17 @@ func (p *Partition) savePinnedStart(end batch.Offset) {
 
 // beginDeletion drops the segments of log before end, unless the replica has changed in the meantime.
 // basis is the configuration under which they have expired.
-func (p *Partition) beginDeletion(
+func (r Retention) beginDeletion(
 	log *seglog.Log, end batch.Offset, basis *Config, noSnapshot bool,
 ) (int, error) {
+	p := r.p
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	// A log that a move has swapped in meanwhile may lack the snapshot that was synced.
 	if p.removed || p.Log() != log || end > p.retentionBound() {
 		return 0, nil
 	}
-	n, err := p.deleteExpired(end, basis)
+	n, err := r.deleteExpired(end, basis)
 	if n > 0 {
 		if noSnapshot {
 			p.producers.requireSnapshot()
@@ -184,9 +202,10 @@ func (p *Partition) beginDeletion(
 
 // deleteExpired begins to delete the segments before end. Only on a leader does that move the partition's log
 // start. The caller holds mu.
-func (p *Partition) deleteExpired(end batch.Offset, basis *Config) (int, error) {
+func (r Retention) deleteExpired(end batch.Offset, basis *Config) (int, error) {
+	p := r.p
 	log := p.Log()
-	if p.expiresLocally(end) {
+	if r.expiresLocally(end) {
 		log.PinLeaderStart()
 		if err := log.SaveStart(); err != nil && !vfs.IsFull(err) {
 			return 0, err
@@ -202,15 +221,16 @@ func (p *Partition) deleteExpired(end batch.Offset, basis *Config) (int, error) 
 
 // RollIfExpired seals the active segment of a tiered log once local retention has passed it, so that it can
 // be copied and then deleted.
-func (p *Partition) RollIfExpired(nowMs int64) error {
+func (r Retention) RollIfExpired() error {
+	p := r.p
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.removed || p.Offline() {
 		return nil
 	}
-	end, err := p.Log().ExpiredUpTo(nowMs, p.HW())
+	end, err := p.Log().ExpiredUpTo(r.nowMs, p.HW())
 	if err == nil && end == p.LEO() {
-		err = p.roll(nowMs)
+		err = p.roll(r.nowMs)
 	}
 	return err
 }

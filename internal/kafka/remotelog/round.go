@@ -190,7 +190,7 @@ func (t *Tier) rollIfExpired(r *replica) error {
 		return nil
 	}
 	segments := r.Log().SegmentCount()
-	err := r.RollIfExpired(t.cfg.Now().UnixMilli())
+	err := r.RetentionAt(t.cfg.Now().UnixMilli()).RollIfExpired()
 	if r.Log().SegmentCount() > segments {
 		r.rolledAt.Store(new(time.Now()))
 	}
