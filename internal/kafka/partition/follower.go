@@ -19,11 +19,25 @@ type Fetched struct {
 	HighWatermark, LogStart batch.Offset
 }
 
-// asFollower runs fn under the mutex if the replica still follows, or catches up, in leaderEpoch.
-func (p *Partition) asFollower(leaderEpoch int32, fn func() error) error {
+// Follower is a replica while it copies another's log in one leader epoch, as a follower or in a catch-up.
+// Each exported method takes the partition's mu, and returns ErrRoleChanged if that epoch or role is over. So
+// a late answer from an earlier leader never changes the log.
+type Follower struct {
+	p           *Partition
+	leaderEpoch int32
+}
+
+// AsFollower returns the replica as a Follower in leaderEpoch.
+func (p *Partition) AsFollower(leaderEpoch int32) Follower { return Follower{p, leaderEpoch} }
+
+// locked runs fn under the mutex if the replica still follows, or catches up, in f's epoch.
+func (f Follower) locked(fn func() error) error {
+	p := f.p
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if r := p.Role(); !r.Following && !r.CatchingUp || r.LeaderEpoch != leaderEpoch || p.removed {
+	r := p.Role()
+	copies := r.Following || r.CatchingUp
+	if !copies || r.LeaderEpoch != f.leaderEpoch || p.removed {
 		return ErrRoleChanged
 	}
 	if p.Offline() {
@@ -32,10 +46,11 @@ func (p *Partition) asFollower(leaderEpoch int32, fn func() error) error {
 	return fn()
 }
 
-// asFollowerAt is asFollower for the answer to a fetch at an offset. It refuses that answer if the log now
+// lockedAt is locked for the answer to a fetch at an offset. It refuses that answer if the log now
 // ends elsewhere, as it can after the partition has moved to another fetcher.
-func (p *Partition) asFollowerAt(leaderEpoch int32, offset batch.Offset, fn func() error) error {
-	return p.asFollower(leaderEpoch, func() error {
+func (f Follower) lockedAt(offset batch.Offset, fn func() error) error {
+	p := f.p
+	return f.locked(func() error {
 		if offset != p.LEO() {
 			return fmt.Errorf("the fetch was for offset %d, but this replica's log now ends at %d", offset, p.LEO())
 		}
@@ -44,11 +59,12 @@ func (p *Partition) asFollowerAt(leaderEpoch int32, offset batch.Offset, fn func
 }
 
 // FetchPosition returns what the follower reports in its next fetch.
-func (p *Partition) FetchPosition(leaderEpoch int32) (pos Position, err error) {
+func (f Follower) FetchPosition() (pos Position, err error) {
+	p := f.p
 	if err := p.awaitSync(); err != nil {
 		return pos, err
 	}
-	err = p.asFollower(leaderEpoch, func() error {
+	err = f.locked(func() error {
 		pos, err = p.position()
 		return err
 	})
@@ -57,22 +73,23 @@ func (p *Partition) FetchPosition(leaderEpoch int32) (pos Position, err error) {
 
 // AppendFetched appends what the leader sent for a fetch at offset, and adopts its watermarks. If a batch is
 // damaged, the ones before it are appended and the error is returned.
-func (p *Partition) AppendFetched(leaderEpoch int32, offset batch.Offset, f Fetched) error {
-	records, damage := ValidPrefix(f.Records, batch.Epoch(leaderEpoch))
+func (f Follower) AppendFetched(offset batch.Offset, fetched Fetched) error {
+	p := f.p
+	records, damage := ValidPrefix(fetched.Records, batch.Epoch(f.leaderEpoch))
 	ordered := seglog.OrderedPrefix(records)
 	if len(ordered) == 0 && len(records) > 0 {
 		damage = fmt.Errorf("the leader sent an invalid batch: %w", seglog.ErrOutOfOrder)
 	}
 	var n Notifications
 	defer n.Resume()
-	return p.asFollowerAt(leaderEpoch, offset, func() error {
-		if err := p.discardIfUnverifiable(f.LogStart); err != nil {
+	return f.lockedAt(offset, func() error {
+		if err := f.discardIfUnverifiable(fetched.LogStart); err != nil {
 			return err
 		}
-		switch err := p.reportIfError("append", p.appendReplicated(ordered, f.LogStart)); {
+		switch err := p.reportIfError("append", p.appendReplicated(ordered, fetched.LogStart)); {
 		case err == nil:
-			p.producers.noteWrites(max(offset, f.HighWatermark), p.env.Now().UnixMilli())
-			if askLeader := p.doubt.afterFetch(p.env.NodeID, p.Role(), p.Log(), f); askLeader {
+			p.producers.noteWrites(max(offset, fetched.HighWatermark), p.env.Now().UnixMilli())
+			if askLeader := p.doubt.afterFetch(p.env.NodeID, p.Role(), p.Log(), fetched); askLeader {
 				p.env.AskLeaderEnd()
 			}
 		case vfs.LacksSpace(err): // The watermarks let retention and DeleteRecords free space here.
@@ -80,8 +97,9 @@ func (p *Partition) AppendFetched(leaderEpoch int32, offset batch.Offset, f Fetc
 		default:
 			return err
 		}
-		p.advanceHighWatermark(replica.FollowerHighWatermark(p.HW(), f.HighWatermark, p.LEO()), &n)
-		if err := p.raiseLogStart(f.LogStart); err != nil {
+		hw := replica.FollowerHighWatermark(p.HW(), fetched.HighWatermark, p.LEO())
+		p.advanceHighWatermark(hw, &n)
+		if err := p.raiseLogStart(fetched.LogStart); err != nil {
 			return err
 		}
 		return damage
@@ -90,7 +108,8 @@ func (p *Partition) AppendFetched(leaderEpoch int32, offset batch.Offset, f Fetc
 
 // discardIfUnverifiable empties a follower's log if the leader has deleted all of its offsets and could not
 // check its last records. The caller holds mu.
-func (p *Partition) discardIfUnverifiable(leaderStart batch.Offset) error {
+func (f Follower) discardIfUnverifiable(leaderStart batch.Offset) error {
+	p := f.p
 	role, end := p.Role(), p.LEO()
 	if !role.Following || leaderStart < end || end == p.LogStart() {
 		return nil
@@ -107,10 +126,9 @@ func (p *Partition) discardIfUnverifiable(leaderStart batch.Offset) error {
 }
 
 // TruncateDiverged removes the records that the leader's answer shows it does not have.
-func (p *Partition) TruncateDiverged(
-	leaderEpoch int32, fetchOffset batch.Offset, leader replica.EpochEnd,
-) error {
-	return p.asFollowerAt(leaderEpoch, fetchOffset, func() error {
+func (f Follower) TruncateDiverged(fetchOffset batch.Offset, leader replica.EpochEnd) error {
+	p := f.p
+	return f.lockedAt(fetchOffset, func() error {
 		epoch, end, err := p.Log().EndOffsetForEpoch(leader.Epoch)
 		if err != nil {
 			return p.reportIfError("reading leader epochs", err)
@@ -121,16 +139,17 @@ func (p *Partition) TruncateDiverged(
 			p.Log().AssignEpoch(leader.Epoch, offset)
 			return nil
 		}
-		return p.truncateTail(offset)
+		return f.truncateTail(offset)
 	})
 }
 
 // ResetToLeader brings a log that ends outside the leader's offsets back into them.
-func (p *Partition) ResetToLeader(leaderEpoch int32, fetchOffset, leaderStart, leaderEnd batch.Offset) error {
-	return p.asFollowerAt(leaderEpoch, fetchOffset, func() error {
+func (f Follower) ResetToLeader(fetchOffset, leaderStart, leaderEnd batch.Offset) error {
+	p := f.p
+	return f.lockedAt(fetchOffset, func() error {
 		offset, discard := replica.PlanReset(leaderStart, leaderEnd, p.LEO())
 		if !discard {
-			return p.truncateTail(offset)
+			return f.truncateTail(offset)
 		}
 		p.env.Log.Info("the leader has deleted all offsets of this replica: starting at the leader's log start offset",
 			"partition", p.String(), "logEnd", p.LEO(), "leaderLogStart", offset)
@@ -139,7 +158,8 @@ func (p *Partition) ResetToLeader(leaderEpoch int32, fetchOffset, leaderStart, l
 }
 
 // truncateTail logs and carries out a truncation that the leader asked for. The caller holds mu.
-func (p *Partition) truncateTail(offset batch.Offset) error {
+func (f Follower) truncateTail(offset batch.Offset) error {
+	p := f.p
 	if offset < 0 || offset >= p.LEO() {
 		return fmt.Errorf("the leader rejects a fetch at offset %d, but its response gives the invalid truncation offset %d", p.LEO(), offset)
 	}
@@ -160,10 +180,9 @@ func (p *Partition) truncateTail(offset batch.Offset) error {
 
 // RestartAfterRemote empties the log of a follower that ends before its leader's local start. It then
 // continues at offset o, the end of a remote segment.
-func (p *Partition) RestartAfterRemote(
-	leaderEpoch int32, leaderLocalStart, o batch.Offset, prefix *seglog.RemotePrefix,
-) error {
-	return p.asFollower(leaderEpoch, func() error {
+func (f Follower) RestartAfterRemote(leaderLocalStart, o batch.Offset, prefix *seglog.RemotePrefix) error {
+	p := f.p
+	return f.locked(func() error {
 		if p.LEO() >= leaderLocalStart || !p.Log().Tiered() {
 			return nil
 		}

@@ -25,7 +25,7 @@ func TestRetentionOnAFullDiskKeepsProducersThroughACrash(t *testing.T) {
 		for range 20 {
 			must(t, h.append())
 		}
-		must(t, h.AppendFetched(followedEpoch, h.LEO(), Fetched{HighWatermark: h.LEO()}))
+		must(t, h.AsFollower(followedEpoch).AppendFetched(h.LEO(), Fetched{HighWatermark: h.LEO()}))
 		h.model.committed, h.model.maxStart = h.LEO(), h.LEO()
 		h.disk.SetLimit(h.disk.Usage())
 		faults.HaltAfter(ops)
@@ -56,7 +56,7 @@ func TestRetentionWithoutAReserveRevivesNoTransaction(t *testing.T) {
 			for range 10 {
 				must(t, errors.Join(h.append(), h.append(), h.append(), h.snapshot()))
 			}
-			must(t, errors.Join(h.AppendFetched(followedEpoch, h.LEO(), Fetched{HighWatermark: h.LEO()}), h.flush()))
+			must(t, errors.Join(h.AsFollower(followedEpoch).AppendFetched(h.LEO(), Fetched{HighWatermark: h.LEO()}), h.flush()))
 			h.disk.SetLimit(h.disk.Usage())
 			faults.HaltAfter(ops)
 			done = h.retainBytes(int64(seed%3*500)) == nil
@@ -106,7 +106,7 @@ func TestRetentionWithoutAReserve(t *testing.T) {
 		p, err := startProcess(disk, io.Discard)
 		must(t, err)
 		for offset := int32(0); offset < 40; offset += 2 {
-			must(t, p.AppendFetched(followedEpoch, p.LEO(), Fetched{Records: twoRecordBatch(offset, 0), HighWatermark: 40}))
+			must(t, p.AsFollower(followedEpoch).AppendFetched(p.LEO(), Fetched{Records: twoRecordBatch(offset, 0), HighWatermark: 40}))
 		}
 		limit, rounds := disk.Usage(), 2
 		if !inodesToo {
@@ -135,7 +135,7 @@ func TestSnapshotsGrowWithTheLogNotWithTheProducers(t *testing.T) {
 	snapshots := 0
 	for i := range 20 * producers {
 		v := dataBatch(p.LEO(), 0, batch.Meta{ProducerID: int64(min(i, producers))}, 1)
-		must(t, p.AppendFetched(followedEpoch, p.LEO(), Fetched{Records: v}))
+		must(t, p.AsFollower(followedEpoch).AppendFetched(p.LEO(), Fetched{Records: v}))
 		if p.snapshotProducers(p.Log(), false); i >= producers && p.Log().HasProducerSnapshot(p.LEO()) {
 			snapshots++
 		}

@@ -84,11 +84,11 @@ func TestLateRetry_LeadershipReturnsAfterATruncation(t *testing.T) {
 			t.Run(fmt.Sprintf("end=%d,fetched=%d", end, fetched), func(t *testing.T) {
 				duringEachSearchRead(t, func(t *testing.T, p *Partition) {
 					p.SetRole(ledBy(2, 1), true)
-					must(t, p.TruncateDiverged(1, p.LEO(), replica.EpochEnd{Epoch: 0, End: end}))
+					must(t, p.AsFollower(1).TruncateDiverged(p.LEO(), replica.EpochEnd{Epoch: 0, End: end}))
 					for range fetched { // Batches of another size invalidate the search's file positions.
 						v, err := batch.Build(nil, batch.MetaWithoutProducer(p.LEO(), 1, 0), []batch.Record{{}})
 						must(t, err)
-						must(t, p.AppendFetched(1, p.LEO(), Fetched{Records: v}))
+						must(t, p.AsFollower(1).AppendFetched(p.LEO(), Fetched{Records: v}))
 					}
 					p.SetRole(ledBy(1, 2), true)
 					must(t, p.LoadProducers())

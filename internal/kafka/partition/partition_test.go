@@ -89,8 +89,8 @@ func TestAppendOfAnEarlierLeadershipIsNeverAcknowledged(t *testing.T) {
 	p := openReplica(t, ledBy(1, 0))
 	old, a := p.Leadership(), produce(p, 0)
 	p.SetRole(ledBy(2, 1), true)
-	must(t, p.TruncateDiverged(1, p.LEO(), replica.EpochEnd{Epoch: 0, End: 0}))
-	must(t, p.AppendFetched(1, 0, Fetched{Records: twoRecordBatch(0, 1), HighWatermark: 2}))
+	must(t, p.AsFollower(1).TruncateDiverged(p.LEO(), replica.EpochEnd{Epoch: 0, End: 0}))
+	must(t, p.AsFollower(1).AppendFetched(0, Fetched{Records: twoRecordBatch(0, 1), HighWatermark: 2}))
 	p.SetRole(ledBy(1, 2), true)
 	var got kerr.Code
 	p.NotifyOnCommit(a.Epoch, a.End, func(code kerr.Code) { got = code })
@@ -104,10 +104,10 @@ func TestAppendOfAnEarlierLeadershipIsNeverAcknowledged(t *testing.T) {
 
 func TestAnOutdatedAnswerTruncatesNothing(t *testing.T) {
 	p := openReplica(t, ledBy(2, 1))
-	must(t, p.AppendFetched(1, 0, Fetched{Records: twoRecordBatch(0, 1), HighWatermark: 2}))
+	must(t, p.AsFollower(1).AppendFetched(0, Fetched{Records: twoRecordBatch(0, 1), HighWatermark: 2}))
 	const earlierEnd = 1
-	errDiverged := p.TruncateDiverged(1, earlierEnd, replica.EpochEnd{Epoch: 0, End: 0})
-	errReset := p.ResetToLeader(1, earlierEnd, 0, 0)
+	errDiverged := p.AsFollower(1).TruncateDiverged(earlierEnd, replica.EpochEnd{Epoch: 0, End: 0})
+	errReset := p.AsFollower(1).ResetToLeader(earlierEnd, 0, 0)
 	if errDiverged == nil || errReset == nil || p.LEO() != 2 {
 		t.Errorf("%v; %v; the log ends at %d", errDiverged, errReset, p.LEO())
 	}
@@ -132,7 +132,7 @@ func TestProducersFollowTruncation(t *testing.T) {
 	p.snapshotProducers(p.Log(), false)
 	produce(p, 4)
 	p.SetRole(ledBy(2, 1), true)
-	must(t, p.TruncateDiverged(1, p.LEO(), replica.EpochEnd{Epoch: 0, End: 4}))
+	must(t, p.AsFollower(1).TruncateDiverged(p.LEO(), replica.EpochEnd{Epoch: 0, End: 4}))
 	p.SetRole(ledBy(1, 2), true)
 	if a := produce(p, 0); a.Code != kerr.None || a.Base != 0 || p.LEO() != 4 {
 		t.Errorf("a retry from before the snapshot: %+v", a)
@@ -170,11 +170,11 @@ func TestFollowerAppendsOnlyValidBatches(t *testing.T) {
 	damaged[len(damaged)-1] ^= 1
 	for name, second := range map[string]batch.View{"damaged": damaged, "later epoch": twoRecordBatch(2, 2), "cut": twoRecordBatch(2, 1)[:30]} {
 		p := openReplica(t, ledBy(2, 1))
-		err := p.AppendFetched(1, 0, Fetched{Records: append(twoRecordBatch(0, 1), second...), HighWatermark: 4})
+		err := p.AsFollower(1).AppendFetched(0, Fetched{Records: append(twoRecordBatch(0, 1), second...), HighWatermark: 4})
 		if (err == nil) != (name == "cut") || p.LEO() != 2 || p.HW() != 2 {
 			t.Errorf("%s: log end %d, high watermark %d, %v", name, p.LEO(), p.HW(), err)
 		}
-		if err := p.AppendFetched(0, 2, Fetched{Records: twoRecordBatch(2, 0)}); !errors.Is(err, ErrRoleChanged) {
+		if err := p.AsFollower(0).AppendFetched(2, Fetched{Records: twoRecordBatch(2, 0)}); !errors.Is(err, ErrRoleChanged) {
 			t.Errorf("a response of the previous leader: %v", err)
 		}
 	}
@@ -188,36 +188,36 @@ func TestFollowerDoesNotSkipRecordsAfterADamagedBaseOffset(t *testing.T) {
 		for _, offset := range offsets {
 			records = append(records, twoRecordBatch(offset, 1)...)
 		}
-		if err := p.AppendFetched(1, p.LEO(), Fetched{Records: records}); !errors.Is(err, wantErr) || p.LEO() != wantEnd {
+		if err := p.AsFollower(1).AppendFetched(p.LEO(), Fetched{Records: records}); !errors.Is(err, wantErr) || p.LEO() != wantEnd {
 			t.Fatalf("after %v: log end %d, %v", offsets, p.LEO(), err)
 		}
 	}
 	fetch(2, nil, 0, 66)
 	fetch(2, seglog.ErrOutOfOrder, 66, 4)
 	fetch(68, nil, 66) // Alone, it looks like a gap that compaction left.
-	must(t, p.TruncateDiverged(1, p.LEO(), replica.EpochEnd{Epoch: 1, End: 10}))
+	must(t, p.AsFollower(1).TruncateDiverged(p.LEO(), replica.EpochEnd{Epoch: 1, End: 10}))
 	fetch(10, nil, 2, 6, 8)
 }
 
 func TestFollowerStartsInsideABatchAndSplitsSegments(t *testing.T) {
 	p := openReplica(t, ledBy(2, 1))
-	must(t, p.ResetToLeader(1, p.LEO(), 11, 110))
+	must(t, p.AsFollower(1).ResetToLeader(p.LEO(), 11, 110))
 	var records []byte
 	for offset := int32(10); offset < 110; offset += 2 {
 		records = append(records, twoRecordBatch(offset, 1)...)
 	}
-	must(t, p.AppendFetched(1, 11, Fetched{Records: records, HighWatermark: 110, LogStart: 11}))
-	if pos, err := p.FetchPosition(1); pos != (Position{LogStart: 11, LogEnd: 110, LastEpoch: 1}) || err != nil || p.Log().SegmentCount() != 4 {
+	must(t, p.AsFollower(1).AppendFetched(11, Fetched{Records: records, HighWatermark: 110, LogStart: 11}))
+	if pos, err := p.AsFollower(1).FetchPosition(); pos != (Position{LogStart: 11, LogEnd: 110, LastEpoch: 1}) || err != nil || p.Log().SegmentCount() != 4 {
 		t.Errorf("%+v in %d segments, %v", pos, p.Log().SegmentCount(), err)
 	}
 }
 
 func TestLeadershipWithoutAppendsLeavesNoEpochBehind(t *testing.T) {
 	p := openReplica(t, ledBy(2, 1))
-	must(t, p.AppendFetched(1, 0, Fetched{Records: twoRecordBatch(0, 1)}))
+	must(t, p.AsFollower(1).AppendFetched(0, Fetched{Records: twoRecordBatch(0, 1)}))
 	p.SetRole(ledBy(1, 2), true)
 	p.SetRole(ledBy(2, 3), true)
-	must(t, p.AppendFetched(3, 2, Fetched{Records: twoRecordBatch(2, 1)}))
+	must(t, p.AsFollower(3).AppendFetched(2, Fetched{Records: twoRecordBatch(2, 1)}))
 	if got, _ := p.Log().Epochs(); !slices.Equal(got, []seglog.EpochEntry{{Epoch: 1, Start: 0}}) {
 		t.Error(got)
 	}
@@ -241,7 +241,7 @@ func TestFollowerTakesABatchThatIsLargerThanASegment(t *testing.T) {
 	p := openReplica(t, ledBy(2, 1))
 	large, _ := batch.Build(nil, batch.Meta{ProducerID: -1}, []batch.Record{{Value: make([]byte, 3000)}})
 	batch.Stamp(large, 0, 1)
-	must(t, p.AppendFetched(1, 0, Fetched{Records: slices.Concat(large, twoRecordBatch(1, 1))}))
+	must(t, p.AsFollower(1).AppendFetched(0, Fetched{Records: slices.Concat(large, twoRecordBatch(1, 1))}))
 	if p.LEO() != 3 {
 		t.Errorf("LEO() = %d, want 3", p.LEO())
 	}

@@ -15,7 +15,7 @@ import (
 // Position is the start, the end and the last leader epoch of a follower's log.
 type Position = replica.Position
 
-// StoppedPosition is FetchPosition for a replica that neither leads nor follows.
+// StoppedPosition is Follower.FetchPosition for a replica that neither leads nor follows.
 func (p *Partition) StoppedPosition() (Position, error) {
 	if err := p.awaitSync(); err != nil {
 		return Position{}, err

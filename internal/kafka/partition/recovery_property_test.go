@@ -237,7 +237,7 @@ func (h *randomHistory) append() error {
 	}
 	h.logf("append %d to %d: epoch %d, producer %d, marker %v", at, v.LastOffset(), epoch, id, v.Control())
 	h.model.batches = append(h.model.batches, v)
-	err := h.AppendFetched(followedEpoch, at, Fetched{Records: v})
+	err := h.AsFollower(followedEpoch).AppendFetched(at, Fetched{Records: v})
 	if err == nil {
 		h.model.appended = h.model.end()
 	}
@@ -258,7 +258,7 @@ func (h *randomHistory) commit() error {
 	hw := h.nextBatchBoundary(h.randomOffset(h.HW(), h.LEO()))
 	h.logf("commit %d", hw)
 	h.model.committed = max(h.model.committed, hw)
-	return errors.Join(h.AppendFetched(followedEpoch, h.LEO(), Fetched{HighWatermark: hw}), h.saveHighWatermark())
+	return errors.Join(h.AsFollower(followedEpoch).AppendFetched(h.LEO(), Fetched{HighWatermark: hw}), h.saveHighWatermark())
 }
 
 func (h *randomHistory) truncate() error {
@@ -270,7 +270,7 @@ func (h *randomHistory) truncate() error {
 	h.logf("truncate to %d", o)
 	h.model.truncated = h.model.batches
 	h.model.truncateTo(o)
-	err := h.asFollower(followedEpoch, func() error { return h.Partition.truncate(o, false) })
+	err := h.AsFollower(followedEpoch).locked(func() error { return h.Partition.truncate(o, false) })
 	if err == nil {
 		h.model.truncated, h.model.committed = nil, min(h.model.committed, o)
 	}
@@ -300,12 +300,12 @@ func (h *randomHistory) deleteRecords() error {
 	start := h.randomOffset(h.LogStart(), h.HW())
 	h.logf("delete before %d", start)
 	h.model.maxStart = max(h.model.maxStart, start)
-	if err := h.AppendFetched(followedEpoch, h.LEO(), Fetched{LogStart: start}); err != nil {
+	if err := h.AsFollower(followedEpoch).AppendFetched(h.LEO(), Fetched{LogStart: start}); err != nil {
 		return err
 	}
 	// As a fetcher does, it reports its position both before and after the start is saved.
 	for range 2 {
-		pos, err := h.FetchPosition(followedEpoch)
+		pos, err := h.AsFollower(followedEpoch).FetchPosition()
 		if err != nil {
 			return err
 		}

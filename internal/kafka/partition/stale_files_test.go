@@ -31,13 +31,13 @@ func mustStart(t *testing.T, disk vfs.FS) process {
 func (p process) fetch(t *testing.T, batches ...batch.View) {
 	t.Helper()
 	for _, v := range batches {
-		must(t, p.AppendFetched(followedEpoch, p.LEO(), Fetched{Records: v, HighWatermark: v.LastOffset() + 1}))
+		must(t, p.AsFollower(followedEpoch).AppendFetched(p.LEO(), Fetched{Records: v, HighWatermark: v.LastOffset() + 1}))
 	}
 }
 
 func (p process) truncateTo(t *testing.T, o batch.Offset) {
 	t.Helper()
-	must(t, p.asFollower(followedEpoch, func() error { return p.truncate(o, false) }))
+	must(t, p.AsFollower(followedEpoch).locked(func() error { return p.truncate(o, false) }))
 }
 
 // requireServes compares all that the partition serves with what the model derives from the batches.

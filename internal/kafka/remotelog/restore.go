@@ -73,7 +73,7 @@ func (t *Tier) restore(r *replica, leaderEpoch int32, source meta.NodeID) error 
 	}
 	if role.CatchingUp { // No leader will correct the source's log start.
 		if err = t.checkDeleted(t.catalogOf(r.id), r, localStart); err == nil {
-			err = r.ResetToLeader(leaderEpoch, r.LEO(), localStart, math.MaxInt64)
+			err = r.AsFollower(leaderEpoch).ResetToLeader(r.LEO(), localStart, math.MaxInt64)
 		}
 	}
 	return err
@@ -88,7 +88,7 @@ func (t *Tier) restartAfter(r *replica, leaderEpoch int32, s *tier.Segment, sour
 	if err != nil {
 		return err
 	}
-	return r.RestartAfterRemote(leaderEpoch, source.localStart, s.End, prefix)
+	return r.AsFollower(leaderEpoch).RestartAfterRemote(source.localStart, s.End, prefix)
 }
 
 // readPrefix fetches the leader epochs and the producers at a segment's end.

@@ -31,14 +31,14 @@ func (t *Tier) restoreByCopying(
 	if whole != nil {
 		end, err = whole.End, t.restartAfter(r, client.LeaderEpoch, whole, source)
 	} else {
-		err = r.RestartAfterRemote(client.LeaderEpoch, source.localStart, end,
+		err = r.AsFollower(client.LeaderEpoch).RestartAfterRemote(source.localStart, end,
 			&seglog.RemotePrefix{LogStart: end, Producers: batch.AppendProducers(nil, nil)})
 	}
 	appendBatch := func(ref batchRef, data []byte) error {
 		// Remote records are committed. The source's real high watermark is not known, so the value given here must
 		// not clear the replica's doubt (see replica.Doubt).
 		fetched := partition.Fetched{Records: data, HighWatermark: math.MaxInt64, LogStart: source.logStart}
-		err := r.AppendFetched(client.LeaderEpoch, end, fetched) // It fails if the log was changed meanwhile.
+		err := r.AsFollower(client.LeaderEpoch).AppendFetched(end, fetched) // It fails if the log was changed meanwhile.
 		end = ref.Last + 1
 		return err
 	}

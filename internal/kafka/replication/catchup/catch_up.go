@@ -106,7 +106,7 @@ func (r *runner) surveyAll(
 		if !role.CatchingUp || ctx.Err() != nil {
 			continue
 		}
-		local, err := p.FetchPosition(role.LeaderEpoch)
+		local, err := p.AsFollower(role.LeaderEpoch).FetchPosition()
 		if err != nil {
 			continue
 		}
@@ -162,7 +162,7 @@ func (r *runner) catchUp(s *survey) bool {
 	case replica.RecoveryLead:
 		// This only moves the log start. If that fails, the next pass tries again. AppendFetched itself passes
 		// storage errors to the log directory.
-		if step.Offset <= local.LogStart || p.AppendFetched(epoch, local.LogEnd,
+		if step.Offset <= local.LogStart || p.AsFollower(epoch).AppendFetched(local.LogEnd,
 			partition.Fetched{HighWatermark: step.Offset, LogStart: step.Offset}) == nil {
 			r.finishCatchUp(p, epoch, step.Missing)
 		}
@@ -193,9 +193,9 @@ func applyStep(
 ) error {
 	switch step.Action {
 	case replica.RecoveryReset:
-		return p.ResetToLeader(epoch, p.LEO(), step.Offset, step.Offset)
+		return p.AsFollower(epoch).ResetToLeader(p.LEO(), step.Offset, step.Offset)
 	case replica.RecoveryTruncate:
-		return p.TruncateDiverged(epoch, p.LEO(), a.diverging)
+		return p.AsFollower(epoch).TruncateDiverged(p.LEO(), a.diverging)
 	}
 	records, _, err := peerlog.EntriesBefore(a.records, local.LogEnd, step.Offset)
 	if err != nil {
@@ -207,7 +207,7 @@ func applyStep(
 	if len(p.Gaps()) > 0 { // Lost segments are no deletion.
 		start = max(a.logStart, p.Log().LeaderStart())
 	}
-	return p.AppendFetched(epoch, local.LogEnd, partition.Fetched{
+	return p.AsFollower(epoch).AppendFetched(local.LogEnd, partition.Fetched{
 		Records: records, HighWatermark: max(a.HighWatermark, start), LogStart: start,
 	})
 }

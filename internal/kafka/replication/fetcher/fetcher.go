@@ -363,7 +363,7 @@ func (f *fetcher) position(fo *follower) (pos partition.Position, ok bool) {
 		f.pause(fo, shortWait/2)
 		return pos, false
 	}
-	pos, err := fo.p.FetchPosition(fo.leaderEpoch)
+	pos, err := fo.p.AsFollower(fo.leaderEpoch).FetchPosition()
 	if err != nil {
 		f.backOff(fo, err)
 	} else if !pos.Withdrawn() && fo.p.StartUnreported() {

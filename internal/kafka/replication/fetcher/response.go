@@ -113,7 +113,7 @@ func (f *fetcher) applyPartition(
 	case code != kerr.None:
 		return code
 	case diverging.EndOffset >= 0:
-		return fo.p.TruncateDiverged(fo.leaderEpoch, offset, replica.EpochEnd{
+		return fo.p.AsFollower(fo.leaderEpoch).TruncateDiverged(offset, replica.EpochEnd{
 			Epoch: batch.Epoch(diverging.Epoch), End: batch.Offset(diverging.EndOffset),
 		})
 	}
@@ -122,7 +122,7 @@ func (f *fetcher) applyPartition(
 	if fo.p.FollowerThrottled() {
 		f.cfg.Throttle.Record(len(answer.RecordBatches))
 	}
-	return fo.p.AppendFetched(fo.leaderEpoch, offset, partition.Fetched{
+	return fo.p.AsFollower(fo.leaderEpoch).AppendFetched(offset, partition.Fetched{
 		Records: answer.RecordBatches, HighWatermark: batch.Offset(answer.HighWatermark),
 		LogStart: batch.Offset(answer.LogStartOffset),
 	})
@@ -141,7 +141,7 @@ func (f *fetcher) resetToLeader(fo *follower, offset batch.Offset) error {
 	if err != nil {
 		return err
 	}
-	return fo.p.ResetToLeader(fo.leaderEpoch, offset, start, end)
+	return fo.p.AsFollower(fo.leaderEpoch).ResetToLeader(offset, start, end)
 }
 
 func (f *fetcher) leaderOffset(fo *follower, timestamp int64) (batch.Offset, error) {
