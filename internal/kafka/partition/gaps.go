@@ -145,7 +145,7 @@ func (p *Partition) HidesOutcomes(gap logdir.Range) (bool, error) {
 	if isRemote, err := p.isInRemoteTier(gap); isRemote || err != nil {
 		return isRemote, err
 	}
-	return p.InTransactionAt(gap.First)
+	return p.Replayer().InTransactionAt(gap.First)
 }
 
 // isInRemoteTier reports whether a gap's records were uploaded. It returns ErrRemotePending if that is

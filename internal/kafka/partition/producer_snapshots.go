@@ -83,7 +83,7 @@ func (p *Partition) SyncProducerSnapshot(o batch.Offset) error {
 // rebuildSnapshot writes the snapshot at offset o. Appends continue while it reads the log. It fails if a
 // truncation or a repair replaces the loaded producers meanwhile.
 func (p *Partition) rebuildSnapshot(log *seglog.Log, o batch.Offset, loaded *replica.Producers) error {
-	state, from, err := p.replayProducers(log, o, nil)
+	state, from, err := p.replayerOf(log).replayTo(o, nil)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	batchesDeleted := err == nil && log.FirstSegmentBase() > from // by retention, during the replay

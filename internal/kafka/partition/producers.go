@@ -25,7 +25,7 @@ func (p *Partition) loadProducers() error {
 		return nil
 	}
 	log := p.Log()
-	state, from, err := p.replayProducers(log, log.EndOffset(), p.indexCorrector())
+	state, from, err := p.replayerOf(log).replayTo(log.EndOffset(), p.indexCorrector())
 	if err != nil {
 		return err
 	}

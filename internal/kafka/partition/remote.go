@@ -180,7 +180,7 @@ func (p *Partition) ProducersAt(o batch.Offset) ([]byte, error) {
 	if err == nil && at != o {
 		err = seglog.ErrChanged
 	}
-	if err != nil || !p.mayBeCompacted(log) {
+	if err != nil || !p.replayerOf(log).mayBeCompacted() {
 		return snapshot, err
 	}
 	// A replica that restores from the snapshot does not know that the log was compacted.

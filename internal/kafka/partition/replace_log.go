@@ -134,7 +134,7 @@ func (r *Replacement) loadProducers(end batch.Offset) error {
 	if hole := r.old.HoleAt(end); hole != nil {
 		end = hole.First
 	}
-	state, err := r.p.producersAt(r.old, end)
+	state, err := r.p.replayerOf(r.old).producersAt(end)
 	if err == nil {
 		r.producers = state
 	} else if continuesRemoteTier(r.old) { // An open transaction may have remote records.

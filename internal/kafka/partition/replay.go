@@ -7,24 +7,41 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"sync/atomic"
 
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// replayProducers builds the producer state at offset end. It loads the newest snapshot up to end, whose
+// Replayer derives producer state from the snapshots and batches of one log. It changes nothing in the
+// partition and takes none of its locks, so it can run beside appends, and on a log that is being replaced.
+type Replayer struct {
+	log          *seglog.Log
+	maxProducers int
+	config       *atomic.Pointer[Config] // the partition's, which may change during a replay
+}
+
+// Replayer returns a Replayer for the partition's present log.
+func (p *Partition) Replayer() Replayer { return p.replayerOf(p.Log()) }
+
+func (p *Partition) replayerOf(log *seglog.Log) Replayer {
+	return Replayer{log: log, maxProducers: p.env.MaxProducers, config: &p.config}
+}
+
+// replayTo builds the producer state at offset end. It loads the newest snapshot up to end, whose
 // offset it returns as from, and applies the batches after that. Batches before the log start are applied
 // too, because a transaction or even a batch may span the start. If onBatch is not nil, it gets each batch
 // and the transaction that the batch aborts, if any.
-func (p *Partition) replayProducers(
-	log *seglog.Log, end batch.Offset, onBatch func(batch.View, *replica.Aborted) error,
+func (r Replayer) replayTo(
+	end batch.Offset, onBatch func(batch.View, *replica.Aborted) error,
 ) (state *replica.Producers, from batch.Offset, err error) {
+	log := r.log
 	from, snapshot, err := log.LatestProducerSnapshot(end)
 	if err != nil {
 		return nil, 0, err
 	}
-	state = replica.NewProducers(p.env.MaxProducers)
+	state = replica.NewProducers(r.maxProducers)
 	first := log.FirstSegmentBase()
 	if from == seglog.NoOffset {
 		from = first
@@ -43,7 +60,7 @@ func (p *Partition) replayProducers(
 			return nil, 0, err
 		}
 	}
-	if from < end && p.mayBeCompacted(log) {
+	if from < end && r.mayBeCompacted() {
 		if err := forgetCompactedTransactions(log, state, from); err != nil {
 			return nil, 0, err
 		}
@@ -57,10 +74,10 @@ func (p *Partition) replayProducers(
 }
 
 // producersAt returns the producer state from which a replay of the batches at offset o and after can begin.
-func (p *Partition) producersAt(log *seglog.Log, o batch.Offset) (*replica.Producers, error) {
-	state, _, err := p.replayProducers(log, o, nil)
-	if err == nil && p.mayBeCompacted(log) {
-		err = forgetCompactedTransactions(log, state, o)
+func (r Replayer) producersAt(o batch.Offset) (*replica.Producers, error) {
+	state, _, err := r.replayTo(o, nil)
+	if err == nil && r.mayBeCompacted() {
+		err = forgetCompactedTransactions(r.log, state, o)
 	}
 	return state, err
 }
@@ -116,10 +133,10 @@ func endTransactionsAtDeletedGap(log *seglog.Log, state *replica.Producers, firs
 }
 
 // MayBeCompacted reports whether the topic is compacted, or this replica has been.
-func (p *Partition) MayBeCompacted() bool { return p.mayBeCompacted(p.Log()) }
+func (p *Partition) MayBeCompacted() bool { return p.Replayer().mayBeCompacted() }
 
-func (p *Partition) mayBeCompacted(log *seglog.Log) bool {
-	return log.CleanedOffset() >= 0 || p.Config().Log.Compact
+func (r Replayer) mayBeCompacted() bool {
+	return r.log.CleanedOffset() >= 0 || r.config.Load().Log.Compact
 }
 
 // forgetCompactedTransactions closes the transactions that are open in the snapshot at offset end, and have
@@ -140,10 +157,12 @@ func forgetCompactedTransactions(log *seglog.Log, state *replica.Producers, end 
 	earliest := slices.Min(slices.Collect(maps.Values(unseen)))
 	err := log.VisitHeaders(earliest, func(v batch.View) error {
 		base, first := v.BaseOffset(), unseen[v.ProducerID()]
-		if base >= end && !isRemote(earliest) || len(unseen) == 0 {
+		searchedEnough := base >= end && !isRemote(earliest)
+		if searchedEnough || len(unseen) == 0 {
 			return io.EOF
 		}
-		if base >= first && (base < end || isRemote(first) && v.Count() > 0) {
+		keepsItOpen := base < end || (isRemote(first) && v.Count() > 0)
+		if base >= first && keepsItOpen {
 			delete(unseen, v.ProducerID())
 		}
 		return nil
@@ -158,11 +177,11 @@ func forgetCompactedTransactions(log *seglog.Log, state *replica.Producers, end 
 }
 
 // InTransactionAt reports whether a transaction with records before offset o is still open there.
-func (p *Partition) InTransactionAt(o batch.Offset) (bool, error) {
-	if o <= p.LogStart() {
+func (r Replayer) InTransactionAt(o batch.Offset) (bool, error) {
+	if o <= r.log.LogStart() {
 		return false, nil
 	}
-	state, err := p.producersAt(p.Log(), o)
+	state, err := r.producersAt(o)
 	return err == nil && len(state.OpenTransactions()) > 0, err
 }
 
@@ -172,9 +191,9 @@ func (p *Partition) InTransactionAt(o batch.Offset) (bool, error) {
 // transaction the replay does not know.
 //
 // The replay also finds damaged base offsets, which the log then corrects or lists among its holes.
-func (p *Partition) AbortsIn(s *seglog.SealedSegment) (aborts []seglog.AbortedTxn, err error) {
-	log := p.Log()
-	state, from, err := p.replayProducers(log, s.Base, nil)
+func (r Replayer) AbortsIn(s *seglog.SealedSegment) (aborts []seglog.AbortedTxn, err error) {
+	log := r.log
+	state, from, err := r.replayTo(s.Base, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -201,3 +220,19 @@ func (p *Partition) AbortsIn(s *seglog.SealedSegment) (aborts []seglog.AbortedTx
 }
 
 func compareMarker(t seglog.AbortedTxn, o batch.Offset) int { return cmp.Compare(t.Last, o) }
+
+// replayAborts returns the transactions that the markers at the offsets from to end-1 abort. Unlike AbortsIn,
+// it never consults the transaction index.
+func (r Replayer) replayAborts(from, end batch.Offset) (aborts []seglog.AbortedTxn, err error) {
+	state, err := r.producersAt(from)
+	if err != nil {
+		return nil, err
+	}
+	err = replayBatches(r.log, state, from, end, func(_ batch.View, a *replica.Aborted) error {
+		if a != nil {
+			aborts = append(aborts, indexEntryOf(a))
+		}
+		return nil
+	})
+	return aborts, err
+}

@@ -93,7 +93,7 @@ func (p *Partition) VerifyAborts(from, to batch.Offset) error {
 	case scan != nil && scan.Next >= first:
 		scan = scan.Clone()
 	case from < first && continuesRemoteTier(log):
-		state, _, err := p.replayProducers(log, first, nil)
+		state, _, err := p.replayerOf(log).replayTo(first, nil)
 		if err != nil {
 			return err
 		}
@@ -148,17 +148,5 @@ func (p *Partition) restoreAborts(log *seglog.Log, marker batch.Offset) error {
 	if indexed, err := log.IsAbortIndexed(marker); indexed || err != nil { // Another reader was first.
 		return err
 	}
-	return log.RestoreAborts(marker, func(base, end batch.Offset) (aborts []seglog.AbortedTxn, err error) {
-		state, err := p.producersAt(log, base)
-		if err != nil {
-			return nil, err
-		}
-		err = replayBatches(log, state, base, end, func(_ batch.View, a *replica.Aborted) error {
-			if a != nil {
-				aborts = append(aborts, indexEntryOf(a))
-			}
-			return nil
-		})
-		return aborts, err
-	})
+	return log.RestoreAborts(marker, p.replayerOf(log).replayAborts)
 }

@@ -37,7 +37,7 @@ func (t *Tier) export(r *replica, u *upload) (*seglog.Export, *tiering.Indexes, 
 	var aborts []seglog.AbortedTxn
 	err = t.completeMetadata(r, u, e)
 	if err == nil {
-		aborts, err = r.AbortsIn(&u.source)
+		aborts, err = r.Replayer().AbortsIn(&u.source)
 	}
 	if err == nil {
 		err = r.CheckRepaired(u.Start, u.End)

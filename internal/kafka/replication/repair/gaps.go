@@ -46,7 +46,7 @@ func (r *repairer) reviewGaps(ctx context.Context, s *sources) (open []*supply) 
 			gap.Lost = false
 			open = append(open, found)
 		case found.Action == replica.FillCompacted:
-			if inTransaction, err := p.InTransactionAt(gap.First); !inTransaction && err == nil {
+			if inTransaction, err := p.Replayer().InTransactionAt(gap.First); !inTransaction && err == nil {
 				continue
 			}
 			open = append(open, found) // The transaction has lost its marker here, and all its batches there.
