@@ -22,7 +22,7 @@ type ConditionalResult struct {
 
 // AppendIf carries out a conditional append, as if with acks=all. It stamps the batches in place. The caller
 // delivers n while their bytes are still valid, and saves the log start.
-func (p *Partition) AppendIf(a replica.ConditionalAppend, n *Notifications) (r ConditionalResult) {
+func (p *Partition) AppendIf(a replica.ConditionalAppend, n *Notifications) ConditionalResult {
 	writes := len(a.Records) > 0
 	if code := p.checkWritable(writes); code != kerr.None {
 		return ConditionalResult{Code: code}
@@ -31,7 +31,8 @@ func (p *Partition) AppendIf(a replica.ConditionalAppend, n *Notifications) (r C
 		p.scheduleTiering()
 		return ConditionalResult{Code: kerr.ThrottlingQuotaExceeded, Message: "Older segments must be uploaded first."}
 	}
-	if reject := p.validateConditional(&a); reject != nil { // The costly part needs no lock.
+	c := conditionalAppend{p: p, request: a}
+	if reject := c.validate(); reject != nil { // The costly part needs no lock.
 		return ConditionalResult{Code: reject.Code, Message: reject.Message}
 	}
 	p.mu.Lock()
@@ -40,6 +41,18 @@ func (p *Partition) AppendIf(a replica.ConditionalAppend, n *Notifications) (r C
 	if code := p.prepareAppend(willWait); code != kerr.None {
 		return ConditionalResult{Code: code}
 	}
+	return c.apply(n)
+}
+
+// conditionalAppend is one call of AppendIf. Its methods, except for validate, run on a leader that holds mu.
+type conditionalAppend struct {
+	p       *Partition
+	request replica.ConditionalAppend
+}
+
+// apply compares the request's condition, and carries the request out if that holds.
+func (c *conditionalAppend) apply(n *Notifications) (r ConditionalResult) {
+	p, a := c.p, &c.request
 	setting := p.Config().Mirror
 	r.Epoch = p.LeaderEpoch()
 	r.Code = a.Compare(setting, r.Epoch, p.LEO())
@@ -48,12 +61,12 @@ func (p *Partition) AppendIf(a replica.ConditionalAppend, n *Notifications) (r C
 		r.Message = setting.Explain(p.topic)
 	case r.Code != kerr.None || a.IsProbe():
 	case setting.State == mirrortag.Mirroring:
-		r.Code = p.writeCopied(a.Records, n)
+		r.Code = c.writeCopied(a.Records, n)
 		if r.Code == kerr.None {
-			r.Code = p.adoptSourceStart(batch.Offset(a.LogStart))
+			r.Code = c.adoptSourceStart(batch.Offset(a.LogStart))
 		}
-	case setting.State == mirrortag.Sealed && !writes:
-		r.Code = p.abortCopiedTransactions(n)
+	case setting.State == mirrortag.Sealed && len(a.Records) == 0:
+		r.Code = c.abortCopiedTransactions(n)
 	default:
 		r.Code = p.write(a.Records, AppendOptions{AcksAll: true, NowMs: p.env.Now().UnixMilli()}, n).Code
 	}
@@ -65,8 +78,9 @@ func (p *Partition) AppendIf(a replica.ConditionalAppend, n *Notifications) (r C
 	return r
 }
 
-// validateConditional checks the request's batches. It replaces an ordinary batch that it had to recompress.
-func (p *Partition) validateConditional(a *replica.ConditionalAppend) *batch.Reject {
+// validate checks the request's batches. It replaces an ordinary batch that it had to recompress.
+func (c *conditionalAppend) validate() *batch.Reject {
+	p, a := c.p, &c.request
 	var err error
 	// A failover or a restore reserves schema ids before the registry can write again.
 	reservesIDs := a.Expected.State == mirrortag.Sealed && p.topic == schemalog.Topic && len(a.Records) > 0
@@ -93,8 +107,9 @@ func (p *Partition) validateConditional(a *replica.ConditionalAppend) *batch.Rej
 }
 
 // writeCopied appends verified batches as a follower would, but in this leader's epoch. They are written
-// together, so old timestamps start at most one segment for each request. The caller holds mu and leads.
-func (p *Partition) writeCopied(records []byte, n *Notifications) kerr.Code {
+// together, so old timestamps start at most one segment for each request.
+func (c *conditionalAppend) writeCopied(records []byte, n *Notifications) kerr.Code {
+	p := c.p
 	if len(records) == 0 {
 		return kerr.None
 	}
@@ -119,17 +134,18 @@ func (p *Partition) writeCopied(records []byte, n *Notifications) kerr.Code {
 	return kerr.None
 }
 
-// adoptSourceStart raises the log start, at most to the high watermark. The caller holds mu and leads.
-func (p *Partition) adoptSourceStart(start batch.Offset) kerr.Code {
+// adoptSourceStart raises the log start, at most to the high watermark.
+func (c *conditionalAppend) adoptSourceStart(start batch.Offset) kerr.Code {
+	p := c.p
 	if start = min(start, p.HW()); start > p.LogStart() {
 		return p.moveLeaderStart(start)
 	}
 	return kerr.None
 }
 
-// abortCopiedTransactions ends the source's open transactions, which no coordinator here knows. The caller
-// holds mu and leads.
-func (p *Partition) abortCopiedTransactions(n *Notifications) kerr.Code {
+// abortCopiedTransactions ends the source's open transactions, which no coordinator here knows.
+func (c *conditionalAppend) abortCopiedTransactions(n *Notifications) kerr.Code {
+	p := c.p
 	var markers []byte
 	next := p.LEO()
 	for _, producer := range p.producers.Active() {
@@ -147,7 +163,7 @@ func (p *Partition) abortCopiedTransactions(n *Notifications) kerr.Code {
 		markers, _ = batch.Build(markers, header, []batch.Record{abort}) // Only compression can fail.
 		next++
 	}
-	return p.writeCopied(markers, n)
+	return c.writeCopied(markers, n)
 }
 
 // IsMirror reports whether the topic refuses ordinary writes.
