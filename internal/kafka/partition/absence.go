@@ -23,7 +23,8 @@ func (p *Partition) AbsenceBound(lasted time.Duration) (bound Position, ok bool)
 	role := p.Role()
 	hasCaughtUp := role.Following && role.InISR(p.env.NodeID) && p.Doubt() == replica.NoDoubt &&
 		lasted >= replica.FollowerAbsenceDelay(p.env.MaxLag)
-	if !role.Leading && !hasCaughtUp || p.Roles.Deferred() != nil {
+	hasAllRecords := role.Leading || hasCaughtUp
+	if !hasAllRecords || p.Roles.Deferred() != nil {
 		return bound, false
 	}
 	bound = Position{LogStart: p.LogStart(), LogEnd: p.LEO(), LastEpoch: seglog.NoEpoch}

@@ -109,8 +109,11 @@ func (p *Partition) commitSyncedAndUnlock() {
 // MayAcknowledge reports whether what this broker appended below offset in a leader epoch may be acknowledged
 // to a producer with acks=1.
 func (p *Partition) MayAcknowledge(epoch int32, offset batch.Offset) bool {
+	if !p.Config().SyncEveryAppend {
+		return true
+	}
 	// Reading the role last shows that no truncation has given these offsets to other records.
-	return !p.Config().SyncEveryAppend || p.Log().SyncedEnd() >= offset && p.Role().LeadsSince(epoch)
+	return p.Log().SyncedEnd() >= offset && p.Role().LeadsSince(epoch)
 }
 
 // NotifyOnSync is like NotifyOnCommit, with MayAcknowledge as the condition.

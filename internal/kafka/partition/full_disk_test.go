@@ -92,8 +92,10 @@ func checkTransactions(t *testing.T, m *logModel, p *Partition) {
 			continue
 		}
 		covers := func(a seglog.AbortedTxn) bool { return a.ProducerID == id && a.First <= at && at < a.Last }
-		if first := producers[id].txnFirst; slices.ContainsFunc(got, covers) != slices.ContainsFunc(want, covers) ||
-			first >= 0 && first <= at && !open[id] {
+		first := producers[id].txnFirst
+		wrongOutcome := slices.ContainsFunc(got, covers) != slices.ContainsFunc(want, covers)
+		wronglyClosed := first >= 0 && first <= at && !open[id]
+		if wrongOutcome || wronglyClosed {
 			t.Fatalf("batch at %d: aborted %v, want %v; open %v", at, got, want, open)
 		}
 	}

@@ -69,7 +69,7 @@ func (p *Partition) Gaps() (gaps []startup.Gap) {
 		log := p.Log()
 		gap.First = max(gap.First, log.LeaderStart())
 		start := log.LocalStart()
-		adjoinsLog := gap.Next > start || gap.Next == start && !log.Tiered()
+		adjoinsLog := gap.Next > start || (gap.Next == start && !log.Tiered())
 		if gap.First < gap.Next && adjoinsLog {
 			gaps = append(gaps, gap)
 		}

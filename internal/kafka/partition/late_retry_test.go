@@ -63,7 +63,9 @@ func duringEachSearchReadAfter(
 				change(t, p)
 				end := p.LEO()
 				resume <- struct{}{}
-				if a := <-result; !slices.Contains(allowed, a.Code) || a.Code == kerr.None && a.Base != retriedOffset {
+				a := <-result
+				wrongOffset := a.Code == kerr.None && a.Base != retriedOffset
+				if !slices.Contains(allowed, a.Code) || wrongOffset {
 					t.Errorf("got %v at %d, want one of %v", a.Code, a.Base, allowed)
 				}
 				if holes := p.Log().Holes(); p.LEO() != end || len(holes) > 0 {

@@ -155,7 +155,12 @@ func (p *Partition) SuspendFollower(
 
 // LaggingFollowers returns the followers that are behind this leader.
 func (p *Partition) LaggingFollowers() []replica.FollowerPosition {
-	if r := p.Role(); !r.Leading || len(r.ISR) == len(r.Replicas) && p.HW() == p.LEO() || !p.mu.TryLock() {
+	r := p.Role()
+	if !r.Leading {
+		return nil
+	}
+	allCaughtUp := len(r.ISR) == len(r.Replicas) && p.HW() == p.LEO()
+	if allCaughtUp || !p.mu.TryLock() {
 		return nil
 	}
 	defer p.mu.Unlock()

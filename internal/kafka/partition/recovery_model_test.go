@@ -86,7 +86,9 @@ func (m *logModel) adoptRecoveredLog(p *Partition, powerLoss bool) error {
 		kept = m.flushed
 	}
 	emptied := start == end && p.Log().FirstSegmentBase() == end
-	if start < m.minStart || start > m.maxStart || end < kept || end > m.end() && !emptied {
+	startIsValid := m.minStart <= start && start <= m.maxStart
+	endIsValid := end >= kept && (end <= m.end() || emptied)
+	if !startIsValid || !endIsValid {
 		return fmt.Errorf("the log is %d to %d; want a start from %d to %d and an end from %d to %d", start, end,
 			m.minStart, m.maxStart, kept, m.end())
 	}

@@ -15,7 +15,10 @@ import (
 // from the leader, so a follower in the ISR waits until the watermark has passed the hole. A follower outside
 // the ISR cannot wait, because fetching past the hole would admit it to the ISR.
 func (p *Partition) CanRepair(role *Role, hole *seglog.HoleError) bool {
-	return role.Leading || role.Following && (hole.Next <= p.HW() || !role.InISR(p.env.NodeID))
+	if role.Leading {
+		return true
+	}
+	return role.Following && (hole.Next <= p.HW() || !role.InISR(p.env.NodeID))
 }
 
 // HasLocalDamage reports whether the log has a hole that the other in-sync replicas are not known to share.
@@ -46,7 +49,8 @@ func (p *Partition) holeKeepingOutOfISR() *seglog.HoleError {
 	}
 	for _, hole := range p.Log().Holes() {
 		last, failed := p.Damage.FailedRepairs()[hole]
-		if p.CanRepair(role, hole) && (last.Withdraw || !failed && !role.InISR(p.env.NodeID)) {
+		awaitsFirstRepair := !failed && !role.InISR(p.env.NodeID)
+		if p.CanRepair(role, hole) && (last.Withdraw || awaitsFirstRepair) {
 			return hole
 		}
 	}
