@@ -238,7 +238,8 @@ func (n *Node) reportDamage(r *health.Report) {
 		if holes := p.Log().Holes(); len(holes) > 0 {
 			hole := holes[0]
 			damage.First, damage.Next = int64(hole.First), int64(hole.Next)
-			damage.Permanent = len(p.Role().Replicas) == 1 || p.Damage.FailedRepairs()[hole].Damage == replica.DamagePermanent
+			damage.Permanent = len(p.Role().Replicas) == 1 ||
+				p.Damage.FailedRepairs()[hole].Damage == replica.DamagePermanent
 		} else if gaps := p.Gaps(); len(gaps) > 0 {
 			damage.First, damage.Next, damage.Permanent = int64(gaps[0].First), int64(gaps[0].Next), gaps[0].Lost
 		} else if p.Damage.AwaitsReplacement() {

@@ -102,7 +102,8 @@ func (d *doubtState) onElection(
 	case old.Leading || len(state.Replicas) == 1:
 		d.recovery = nil
 	case !old.CatchingUp || old.LeaderEpoch != state.LeaderEpoch:
-		d.recovery = replica.NewRecovery(time.Now(), d.levelAsLeader(state, log), old.Partition, state, zooKeeper)
+		now := time.Now()
+		d.recovery = replica.NewRecovery(now, d.levelAsLeader(state, log), old.Partition, state, zooKeeper)
 	case old.Recovering && !state.Recovering: // An operator has asked for an unclean election.
 		d.recovery.Force()
 	}

@@ -16,7 +16,7 @@ import (
 type producerState struct {
 	*replica.Producers // outdated or nil unless loaded
 
-	loaded               atomic.Bool  // set by install, and cleared when the log changes other than by an append
+	loaded               atomic.Bool  // set by install, and cleared by invalidate
 	lso                  atomic.Int64 // the last stable offset; exact only while loaded
 	replayedTo           batch.Offset // the log end when the state was loaded
 	batchesSinceSnapshot int64        // an upper bound on the batches after the newest snapshot

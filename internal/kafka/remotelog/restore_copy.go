@@ -38,7 +38,8 @@ func (t *Tier) restoreByCopying(
 		// Remote records are committed. The source's real high watermark is not known, so the value given here must
 		// not clear the replica's doubt (see replica.Doubt).
 		fetched := partition.Fetched{Records: data, HighWatermark: math.MaxInt64, LogStart: source.logStart}
-		err := r.AsFollower(client.LeaderEpoch).AppendFetched(end, fetched) // It fails if the log was changed meanwhile.
+		// The append fails if the log was changed meanwhile.
+		err := r.AsFollower(client.LeaderEpoch).AppendFetched(end, fetched)
 		end = ref.Last + 1
 		return err
 	}
