@@ -50,12 +50,12 @@ func TestAFetchDuringARepairGetsTheRepairedAborts(t *testing.T) {
 		bound := p.Bound(ReadCommitted)
 		s, err := p.Log().ReadForConsumer(1, bound, 1<<20, true)
 		if err != nil {
-			t.Error(err)
+			t.Errorf("ReadForConsumer() = %v, want no error", err)
 			return
 		}
 		defer s.Release()
 		if aborted, err := p.AbortedIn(&s, 1, bound); err == nil && s.Len() > 0 && len(aborted) == 0 {
-			t.Errorf("offset 1 is served as committed: %d bytes, bound %d, no aborted transaction", s.Len(), bound)
+			t.Errorf("AbortedIn() lists nothing for %d bytes up to offset %d, want the abort of offset 1", s.Len(), bound)
 		}
 	}
 	onRead = func() {

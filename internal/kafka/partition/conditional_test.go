@@ -46,11 +46,11 @@ func TestMirrorTakesNoOtherWrite(t *testing.T) {
 		}
 		for writer, code := range codes {
 			if code != kerr.PolicyViolation {
-				t.Errorf("%v, %s: %v", state, writer, code)
+				t.Errorf("%v: the write of the %s = %v, want %v", state, writer, code, kerr.PolicyViolation)
 			}
 		}
 		if _, code := p.Leadership().AppendMarker(controlBatch(5, abort), 0); code != kerr.None || p.LEO() != 0 {
-			t.Errorf("%v: a local marker got %v, and the log ends at %d", state, code, p.LEO())
+			t.Errorf("%v: AppendMarker() of a local producer = %v, LEO() = %d; want success and 0", state, code, p.LEO())
 		}
 	}
 }
@@ -71,11 +71,11 @@ func TestMirrorVerifiesAllBatchesBeforeItAppendsOne(t *testing.T) {
 		"control":     controlBatch(mirrortag.ProducerIDShift, batch.Record{Key: []byte{0}}),
 	} {
 		if code := copyTo(p, mirrortag.Mirroring, records); code != kerr.InvalidRecord || p.LEO() != 0 {
-			t.Errorf("%s: %v, and the log ends at %d", name, code, p.LEO())
+			t.Errorf("%s: AppendIf() = %v, LEO() = %d; want %v and 0", name, code, p.LEO(), kerr.InvalidRecord)
 		}
 	}
 	setMirror(p, mirrortag.Sealed)
 	if code := copyTo(p, mirrortag.Sealed, good); code != kerr.InvalidRecord {
-		t.Errorf("batches for a sealed topic: %v", code)
+		t.Errorf("AppendIf() with batches for a sealed topic = %v, want %v", code, kerr.InvalidRecord)
 	}
 }

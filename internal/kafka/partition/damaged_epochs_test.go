@@ -47,7 +47,8 @@ func TestADamagedHeaderChangesNoEpoch(t *testing.T) {
 					late[n/3].Start++
 				}
 				if !slices.Equal(got, threeEpochs) && !slices.Equal(got, late) {
-					t.Errorf("batch %d, byte %d, bit %d, file %t: %v, %v", n, bit/8, bit%8, hasFile, got, err)
+					t.Errorf("batch %d, byte %d, bit %d, file %t: Epochs() = %v, %v; want %v or %v",
+						n, bit/8, bit%8, hasFile, got, err, threeEpochs, late)
 				}
 			}
 		}

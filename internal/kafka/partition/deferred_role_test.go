@@ -22,7 +22,7 @@ func TestDeferredRoleRefusesAppendsIfItEndsTheLeadership(t *testing.T) {
 		p := openReplica(t, ledBy(1, 0))
 		p.DeferRole(c.state, c.active)
 		if got := produce(p, 0).Code; got != c.want {
-			t.Errorf("%s: got %v, want %v", name, got, c.want)
+			t.Errorf("%s: produce() = %v, want %v", name, got, c.want)
 		}
 	}
 }

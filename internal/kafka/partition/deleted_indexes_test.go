@@ -16,7 +16,7 @@ func TestAbortsSurviveIndexesDeletedAfterACrash(t *testing.T) {
 	p, err := startProcess(disk, io.Discard)
 	must(t, err)
 	aborted := dataBatch(0, 0, batch.Meta{ProducerID: 1, Transactional: true}, 1)
-	must(t, p.AsFollower(followedEpoch).AppendFetched(0, Fetched{Records: append(aborted, markerBatch(1, 0, 1, false)...)}))
+	must(t, p.follower().AppendFetched(0, Fetched{Records: append(aborted, markerBatch(1, 0, 1, false)...)}))
 	p.snapshotProducers(p.Log(), false)
 	must(t, p.dir.Checkpoint(1))
 	for name, left := range map[string]*vfs.Mem{"kill": disk.AfterKill(), "power loss": disk.AfterPowerLoss(1)} {
@@ -31,7 +31,7 @@ func TestAbortsSurviveIndexesDeletedAfterACrash(t *testing.T) {
 		must(t, err)
 		must(t, p.LoadProducers())
 		if got, err := p.Log().Aborted(0, 2); len(got) != 1 {
-			t.Errorf("after a %s the aborted transactions are %v: %v", name, got, err)
+			t.Errorf("after a %s, Aborted() = %v, %v; want one transaction", name, got, err)
 		}
 	}
 }

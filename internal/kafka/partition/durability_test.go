@@ -33,7 +33,8 @@ func TestDeleteRecordsBetweenASyncAndItsCallback(t *testing.T) {
 	<-reached
 	// A request within the log would wait for the marker.
 	if _, code := p.DeleteRecords(3); code != kerr.OffsetOutOfRange || p.HW() != 2 {
-		t.Errorf("%v; hw %d, synced %d, end %d", code, p.HW(), log.SyncedEnd(), p.LEO())
+		t.Errorf("DeleteRecords(3) = %v, HW() = %d; want %v and 2 (synced end %d, log end %d)",
+			code, p.HW(), kerr.OffsetOutOfRange, log.SyncedEnd(), p.LEO())
 	}
 }
 
@@ -44,11 +45,11 @@ func TestDoubtIsSettledOnlyWhenTheCopiedRecordsAreSynced(t *testing.T) {
 	p.SetDoubt(replica.DoubtLost)
 	must(t, p.Log().AppendWithoutFlush(0, twoRecordBatch(0, 0)))
 	if p.SetDoubt(replica.NoDoubt); p.DoubtSettled() {
-		t.Error("settled before the sync")
+		t.Error("DoubtSettled() = true before the sync, want false")
 	}
 	must(t, p.awaitSync())
 	must(t, p.Log().AppendWithoutFlush(0, twoRecordBatch(2, 0)))
 	if !p.DoubtSettled() {
-		t.Error("later records keep it from being settled")
+		t.Error("DoubtSettled() = false while only later records are unsynced, want true")
 	}
 }

@@ -25,12 +25,12 @@ func TestRetentionOnAFullDiskKeepsProducersThroughACrash(t *testing.T) {
 		for range 20 {
 			must(t, h.append())
 		}
-		must(t, h.AsFollower(followedEpoch).AppendFetched(h.LEO(), Fetched{HighWatermark: h.LEO()}))
+		must(t, h.follower().AppendFetched(h.LEO(), Fetched{HighWatermark: h.LEO()}))
 		h.model.committed, h.model.maxStart = h.LEO(), h.LEO()
 		h.disk.SetLimit(h.disk.Usage())
 		faults.HaltAfter(ops)
 		if done = h.retainBytes(0) == nil; done && h.LogStart() != h.LEO() {
-			t.Fatalf("%d to %d are left", h.LogStart(), h.LEO())
+			t.Fatalf("retainBytes(0) left the offsets from %d to %d, want none", h.LogStart(), h.LEO())
 		}
 		for seed := range uint64(4) {
 			model, disk := h.model, h.disk.AfterPowerLoss(seed)
@@ -56,7 +56,7 @@ func TestRetentionWithoutAReserveRevivesNoTransaction(t *testing.T) {
 			for range 10 {
 				must(t, errors.Join(h.append(), h.append(), h.append(), h.snapshot()))
 			}
-			must(t, errors.Join(h.AsFollower(followedEpoch).AppendFetched(h.LEO(), Fetched{HighWatermark: h.LEO()}), h.flush()))
+			must(t, errors.Join(h.follower().AppendFetched(h.LEO(), Fetched{HighWatermark: h.LEO()}), h.flush()))
 			h.disk.SetLimit(h.disk.Usage())
 			faults.HaltAfter(ops)
 			done = h.retainBytes(int64(seed%3*500)) == nil
@@ -83,7 +83,7 @@ func checkTransactions(t *testing.T, m *logModel, p *Partition) {
 	open := map[int64]bool{}
 	for _, e := range active {
 		if open[e.ID] = e.TxnFirstOffset >= 0; open[e.ID] && producers[e.ID].txnFirst < 0 {
-			t.Fatalf("the transaction of producer %d is open again", e.ID)
+			t.Fatalf("ActiveProducers() lists a transaction of producer %d, want it ended", e.ID)
 		}
 	}
 	for _, v := range m.batches {
@@ -108,7 +108,8 @@ func TestRetentionWithoutAReserve(t *testing.T) {
 		p, err := startProcess(disk, io.Discard)
 		must(t, err)
 		for offset := int32(0); offset < 40; offset += 2 {
-			must(t, p.AsFollower(followedEpoch).AppendFetched(p.LEO(), Fetched{Records: twoRecordBatch(offset, 0), HighWatermark: 40}))
+			fetched := Fetched{Records: twoRecordBatch(offset, 0), HighWatermark: 40}
+			must(t, p.follower().AppendFetched(p.LEO(), fetched))
 		}
 		limit, rounds := disk.Usage(), 2
 		if !inodesToo {
@@ -120,7 +121,8 @@ func TestRetentionWithoutAReserve(t *testing.T) {
 		}
 		p.dir.PurgeDeletedNow()
 		if p.snapshotProducers(p.Log(), false); p.LogStart() != 40 || !p.Log().HasProducerSnapshot(40) {
-			t.Errorf("inodes too: %v; the log starts at %d", inodesToo, p.LogStart())
+			t.Errorf("inodes too: %v; LogStart() = %d, HasProducerSnapshot(40) = %t; want 40 and true",
+				inodesToo, p.LogStart(), p.Log().HasProducerSnapshot(40))
 		}
 	}
 }
@@ -137,12 +139,12 @@ func TestSnapshotsGrowWithTheLogNotWithTheProducers(t *testing.T) {
 	snapshots := 0
 	for i := range 20 * producers {
 		v := dataBatch(p.LEO(), 0, batch.Meta{ProducerID: int64(min(i, producers))}, 1)
-		must(t, p.AsFollower(followedEpoch).AppendFetched(p.LEO(), Fetched{Records: v}))
+		must(t, p.follower().AppendFetched(p.LEO(), Fetched{Records: v}))
 		if p.snapshotProducers(p.Log(), false); i >= producers && p.Log().HasProducerSnapshot(p.LEO()) {
 			snapshots++
 		}
 	}
 	if snapshots != 4 {
-		t.Errorf("%d snapshots", snapshots)
+		t.Errorf("snapshotProducers() wrote %d snapshots, want 4", snapshots)
 	}
 }

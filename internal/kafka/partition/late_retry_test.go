@@ -23,7 +23,7 @@ func produceUpTo(t *testing.T, p *Partition, end batch.Offset) {
 	t.Helper()
 	for at := p.LEO(); at < end; at += 2 {
 		if a := produce(p, int32(at)); a.Code != kerr.None || a.Base != at {
-			t.Fatalf("append at %d: %+v", at, a)
+			t.Fatalf("produce(%d) = %+v, want success at that offset", at, a)
 		}
 	}
 }
@@ -56,7 +56,7 @@ func duringEachSearchReadAfter(
 				synctest.Wait()
 				if blocked = len(result) == 0; !blocked {
 					if nth == 1 {
-						t.Error("the retry did not read the log")
+						t.Error("the retry returned without a read of the log, want at least one")
 					}
 					return
 				}
@@ -66,7 +66,8 @@ func duringEachSearchReadAfter(
 				a := <-result
 				wrongOffset := a.Code == kerr.None && a.Base != retriedOffset
 				if !slices.Contains(allowed, a.Code) || wrongOffset {
-					t.Errorf("got %v at %d, want one of %v", a.Code, a.Base, allowed)
+					t.Errorf("the retry = %v at %d, want one of %v, and success only at %d",
+						a.Code, a.Base, allowed, retriedOffset)
 				}
 				if holes := p.Log().Holes(); p.LEO() != end || len(holes) > 0 {
 					t.Errorf("the log ends at %d, want %d; holes: %v", p.LEO(), end, holes)
@@ -106,7 +107,7 @@ func TestLateRetry_RetentionDuringTheSearch(t *testing.T) {
 			followerFetchesAt(p, searchedLogEnd)
 			_, code := p.DeleteRecords(offset)
 			if deleted, err := p.Log().DeleteBefore(offset); code != kerr.None || deleted == 0 || err != nil {
-				t.Fatalf("%v; deleted %d segments: %v", code, deleted, err)
+				t.Fatalf("DeleteRecords() = %v, DeleteBefore() = %d, %v; want some segments deleted", code, deleted, err)
 			}
 		}
 	}
@@ -150,11 +151,12 @@ func TestLateRetry_WaitsForTheSyncOfItsOriginal(t *testing.T) {
 		p.NotifyOnSync(a.Epoch, a.End, func(code kerr.Code) { replies <- code })
 		synctest.Wait()
 		if a.Code != kerr.None || a.End != 2 || len(replies) > 0 || len(faults.Hits()) == 0 {
-			t.Errorf("%+v has %d replies while %v is blocked", a, len(replies), faults.Hits())
+			t.Errorf("produce(0) = %+v with %d replies while %v is blocked; want End 2, no reply and a blocked sync",
+				a, len(replies), faults.Hits())
 		}
 		close(resume)
 		if first, second := <-replies, <-replies; first != kerr.None || second != kerr.None {
-			t.Errorf("after the sync: %v and %v", first, second)
+			t.Errorf("the replies after the sync are %v and %v, want %v twice", first, second, kerr.None)
 		}
 	})
 }
@@ -170,13 +172,13 @@ func TestLateRetry_RepairDuringTheSearch(t *testing.T) {
 		must(t, err)
 		must(t, f.Close())
 		if a := produce(p, retriedOffset); a.Code != kerr.NotEnoughReplicas {
-			t.Fatalf("before the repair: %+v", a)
+			t.Fatalf("produce() before the repair = %+v, want %v", a, kerr.NotEnoughReplicas)
 		}
 	}
 	duringEachSearchReadAfter(t, damageLastByte, func(t *testing.T, p *Partition) {
 		must(t, p.Repair(0, p.Log().Holes()[0], original))
 		if a := produce(p, retriedOffset); a.Code != kerr.None {
-			t.Errorf("a search that began after the repair: %+v", a)
+			t.Errorf("produce() after the repair = %+v, want success", a)
 		}
 	}, kerr.None, kerr.NotEnoughReplicas, kerr.NotLeaderOrFollower)
 }

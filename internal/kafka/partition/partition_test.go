@@ -95,10 +95,11 @@ func TestAppendOfAnEarlierLeadershipIsNeverAcknowledged(t *testing.T) {
 	var got kerr.Code
 	p.NotifyOnCommit(a.Epoch, a.End, func(code kerr.Code) { got = code })
 	if p.HW() != a.End || got != kerr.NotLeaderOrFollower {
-		t.Errorf("%v with the high watermark at %d", got, p.HW())
+		t.Errorf("NotifyOnCommit() gave %v with HW() = %d; want %v with %d",
+			got, p.HW(), kerr.NotLeaderOrFollower, a.End)
 	}
 	if _, code := old.AppendLocal(twoRecordBatch(2, 0)); code != kerr.NotLeaderOrFollower {
-		t.Errorf("a coordinator of the old epoch appended: %v", code)
+		t.Errorf("AppendLocal() in the old epoch = %v, want %v", code, kerr.NotLeaderOrFollower)
 	}
 }
 
@@ -109,7 +110,8 @@ func TestAnOutdatedAnswerTruncatesNothing(t *testing.T) {
 	errDiverged := p.AsFollower(1).TruncateDiverged(earlierEnd, replica.EpochEnd{Epoch: 0, End: 0})
 	errReset := p.AsFollower(1).ResetToLeader(earlierEnd, 0, 0)
 	if errDiverged == nil || errReset == nil || p.LEO() != 2 {
-		t.Errorf("%v; %v; the log ends at %d", errDiverged, errReset, p.LEO())
+		t.Errorf("TruncateDiverged() = %v, ResetToLeader() = %v, LEO() = %d; want two errors and 2",
+			errDiverged, errReset, p.LEO())
 	}
 }
 
@@ -121,7 +123,7 @@ func TestWaitSurvivesANewEpochOfTheSameLeader(t *testing.T) {
 	p.SetRole(ledBy(1, 1), true)
 	followerFetchesAt(p, 2)
 	if !slices.Equal(got, []kerr.Code{kerr.None}) {
-		t.Error(got)
+		t.Errorf("NotifyOnCommit() gave %v, want one call with %v", got, kerr.None)
 	}
 }
 
@@ -135,10 +137,10 @@ func TestProducersFollowTruncation(t *testing.T) {
 	must(t, p.AsFollower(1).TruncateDiverged(p.LEO(), replica.EpochEnd{Epoch: 0, End: 4}))
 	p.SetRole(ledBy(1, 2), true)
 	if a := produce(p, 0); a.Code != kerr.None || a.Base != 0 || p.LEO() != 4 {
-		t.Errorf("a retry from before the snapshot: %+v", a)
+		t.Errorf("produce(0) = %+v, LEO() = %d; want the duplicate at offset 0, and 4", a, p.LEO())
 	}
 	if a := produce(p, 4); a.Code != kerr.None || p.LEO() != 6 {
-		t.Errorf("a retry of the truncated batch was not appended: %+v", a)
+		t.Errorf("produce(4) = %+v, LEO() = %d; want the truncated batch appended again, and 6", a, p.LEO())
 	}
 }
 
@@ -158,10 +160,10 @@ func TestAppendWakesFollowersAndCommitWakesConsumers(t *testing.T) {
 	}
 	follower, consumer, greedy := park(ReadLogEnd, 1), park(ReadUncommitted, len(twoRecordBatch(0, 0))), park(ReadUncommitted, 500)
 	if produce(p, 0); *follower != 1 || *consumer != 0 {
-		t.Fatalf("the append woke the follower %d times and the consumer %d times", *follower, *consumer)
+		t.Fatalf("produce() woke the follower %d times and the consumer %d times, want 1 and 0", *follower, *consumer)
 	}
 	if followerFetchesAt(p, 2); *consumer != 1 || *greedy != 0 {
-		t.Fatalf("the commit woke the consumers %d and %d times", *consumer, *greedy)
+		t.Fatalf("the commit woke the consumers %d and %d times, want 1 and 0", *consumer, *greedy)
 	}
 }
 
@@ -170,12 +172,15 @@ func TestFollowerAppendsOnlyValidBatches(t *testing.T) {
 	damaged[len(damaged)-1] ^= 1
 	for name, second := range map[string]batch.View{"damaged": damaged, "later epoch": twoRecordBatch(2, 2), "cut": twoRecordBatch(2, 1)[:30]} {
 		p := openReplica(t, ledBy(2, 1))
-		err := p.AsFollower(1).AppendFetched(0, Fetched{Records: append(twoRecordBatch(0, 1), second...), HighWatermark: 4})
+		records := append(twoRecordBatch(0, 1), second...)
+		err := p.AsFollower(1).AppendFetched(0, Fetched{Records: records, HighWatermark: 4})
 		if (err == nil) != (name == "cut") || p.LEO() != 2 || p.HW() != 2 {
-			t.Errorf("%s: log end %d, high watermark %d, %v", name, p.LEO(), p.HW(), err)
+			t.Errorf("%s: AppendFetched() = %v, LEO() = %d, HW() = %d; want an error unless cut, 2 and 2",
+				name, err, p.LEO(), p.HW())
 		}
-		if err := p.AsFollower(0).AppendFetched(2, Fetched{Records: twoRecordBatch(2, 0)}); !errors.Is(err, ErrRoleChanged) {
-			t.Errorf("a response of the previous leader: %v", err)
+		err = p.AsFollower(0).AppendFetched(2, Fetched{Records: twoRecordBatch(2, 0)})
+		if !errors.Is(err, ErrRoleChanged) {
+			t.Errorf("AppendFetched() in the previous epoch = %v, want %v", err, ErrRoleChanged)
 		}
 	}
 }
@@ -188,8 +193,9 @@ func TestFollowerDoesNotSkipRecordsAfterADamagedBaseOffset(t *testing.T) {
 		for _, offset := range offsets {
 			records = append(records, twoRecordBatch(offset, 1)...)
 		}
-		if err := p.AsFollower(1).AppendFetched(p.LEO(), Fetched{Records: records}); !errors.Is(err, wantErr) || p.LEO() != wantEnd {
-			t.Fatalf("after %v: log end %d, %v", offsets, p.LEO(), err)
+		err := p.AsFollower(1).AppendFetched(p.LEO(), Fetched{Records: records})
+		if !errors.Is(err, wantErr) || p.LEO() != wantEnd {
+			t.Fatalf("AppendFetched(%v) = %v, LEO() = %d; want %v and %d", offsets, err, p.LEO(), wantErr, wantEnd)
 		}
 	}
 	fetch(2, nil, 0, 66)
@@ -207,8 +213,10 @@ func TestFollowerStartsInsideABatchAndSplitsSegments(t *testing.T) {
 		records = append(records, twoRecordBatch(offset, 1)...)
 	}
 	must(t, p.AsFollower(1).AppendFetched(11, Fetched{Records: records, HighWatermark: 110, LogStart: 11}))
-	if pos, err := p.AsFollower(1).FetchPosition(); pos != (Position{LogStart: 11, LogEnd: 110, LastEpoch: 1}) || err != nil || p.Log().SegmentCount() != 4 {
-		t.Errorf("%+v in %d segments, %v", pos, p.Log().SegmentCount(), err)
+	want := Position{LogStart: 11, LogEnd: 110, LastEpoch: 1}
+	pos, err := p.AsFollower(1).FetchPosition()
+	if pos != want || err != nil || p.Log().SegmentCount() != 4 {
+		t.Errorf("FetchPosition() = %+v, %v in %d segments; want %+v in 4", pos, err, p.Log().SegmentCount(), want)
 	}
 }
 
@@ -219,7 +227,7 @@ func TestLeadershipWithoutAppendsLeavesNoEpochBehind(t *testing.T) {
 	p.SetRole(ledBy(2, 3), true)
 	must(t, p.AsFollower(3).AppendFetched(2, Fetched{Records: twoRecordBatch(2, 1)}))
 	if got, _ := p.Log().Epochs(); !slices.Equal(got, []seglog.EpochEntry{{Epoch: 1, Start: 0}}) {
-		t.Error(got)
+		t.Errorf("Epochs() = %v, want only epoch 1 from offset 0", got)
 	}
 }
 
@@ -232,7 +240,8 @@ func TestWaitsForACommitAreBounded(t *testing.T) {
 	full := produce(p, 2).Code
 	followerFetchesAt(p, 2)
 	if drained := produce(p, 2).Code; full != kerr.NotEnoughReplicas || drained != kerr.None {
-		t.Errorf("%v, then %v", full, drained)
+		t.Errorf("produce() = %v, and %v after the commit; want %v and %v",
+			full, drained, kerr.NotEnoughReplicas, kerr.None)
 	}
 }
 

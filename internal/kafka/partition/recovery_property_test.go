@@ -93,6 +93,8 @@ func startProcess(disk vfs.FS, warnings io.Writer) (process, error) {
 	return process{p, dir, space}, nil
 }
 
+func (p process) follower() Follower { return p.AsFollower(followedEpoch) }
+
 func (p process) saveHighWatermark() error {
 	return p.dir.SaveHighWatermarks(func(b []logdir.PartitionOffset) []logdir.PartitionOffset {
 		return append(b, logdir.PartitionOffset{TopicPartition: testPartition, Offset: p.HW()})
@@ -237,7 +239,7 @@ func (h *randomHistory) append() error {
 	}
 	h.logf("append %d to %d: epoch %d, producer %d, marker %v", at, v.LastOffset(), epoch, id, v.Control())
 	h.model.batches = append(h.model.batches, v)
-	err := h.AsFollower(followedEpoch).AppendFetched(at, Fetched{Records: v})
+	err := h.follower().AppendFetched(at, Fetched{Records: v})
 	if err == nil {
 		h.model.appended = h.model.end()
 	}
@@ -258,7 +260,7 @@ func (h *randomHistory) commit() error {
 	hw := h.nextBatchBoundary(h.randomOffset(h.HW(), h.LEO()))
 	h.logf("commit %d", hw)
 	h.model.committed = max(h.model.committed, hw)
-	return errors.Join(h.AsFollower(followedEpoch).AppendFetched(h.LEO(), Fetched{HighWatermark: hw}), h.saveHighWatermark())
+	return errors.Join(h.follower().AppendFetched(h.LEO(), Fetched{HighWatermark: hw}), h.saveHighWatermark())
 }
 
 func (h *randomHistory) truncate() error {
@@ -270,7 +272,7 @@ func (h *randomHistory) truncate() error {
 	h.logf("truncate to %d", o)
 	h.model.truncated = h.model.batches
 	h.model.truncateTo(o)
-	err := h.AsFollower(followedEpoch).locked(func() error { return h.Partition.truncate(o, false) })
+	err := h.follower().locked(func() error { return h.Partition.truncate(o, false) })
 	if err == nil {
 		h.model.truncated, h.model.committed = nil, min(h.model.committed, o)
 	}
@@ -300,12 +302,12 @@ func (h *randomHistory) deleteRecords() error {
 	start := h.randomOffset(h.LogStart(), h.HW())
 	h.logf("delete before %d", start)
 	h.model.maxStart = max(h.model.maxStart, start)
-	if err := h.AsFollower(followedEpoch).AppendFetched(h.LEO(), Fetched{LogStart: start}); err != nil {
+	if err := h.follower().AppendFetched(h.LEO(), Fetched{LogStart: start}); err != nil {
 		return err
 	}
 	// As a fetcher does, it reports its position both before and after the start is saved.
 	for range 2 {
-		pos, err := h.AsFollower(followedEpoch).FetchPosition()
+		pos, err := h.follower().FetchPosition()
 		if err != nil {
 			return err
 		}

@@ -31,13 +31,13 @@ func mustStart(t *testing.T, disk vfs.FS) process {
 func (p process) fetch(t *testing.T, batches ...batch.View) {
 	t.Helper()
 	for _, v := range batches {
-		must(t, p.AsFollower(followedEpoch).AppendFetched(p.LEO(), Fetched{Records: v, HighWatermark: v.LastOffset() + 1}))
+		must(t, p.follower().AppendFetched(p.LEO(), Fetched{Records: v, HighWatermark: v.LastOffset() + 1}))
 	}
 }
 
 func (p process) truncateTo(t *testing.T, o batch.Offset) {
 	t.Helper()
-	must(t, p.AsFollower(followedEpoch).locked(func() error { return p.truncate(o, false) }))
+	must(t, p.follower().locked(func() error { return p.truncate(o, false) }))
 }
 
 // requireServes compares all that the partition serves with what the model derives from the batches.
@@ -72,7 +72,7 @@ func TestTruncatedEpochDoesNotSurvive(t *testing.T) {
 	log := []batch.View{plainBatch(0, 1), plainBatch(1, 1), plainBatch(2, 1), plainBatch(3, 3)}
 	p.fetch(t, log[1:]...)
 	if b, _ := vfs.ReadFile(disk, epochFile); string(b) != "0\n1\n1 0\n" {
-		t.Errorf("the file holds %q", b)
+		t.Errorf("the epoch file holds %q, want only epoch 1 from offset 0", b)
 	}
 	mustStart(t, disk.AfterKill()).requireServes(t, log...)
 	must(t, p.dir.Close(1))
@@ -90,7 +90,7 @@ func TestDamagedEpochOfABatchDoesNotSpoilTheOthers(t *testing.T) {
 		got, err := mustStart(t, disk).Log().Epochs()
 		want := []seglog.EpochEntry{{Epoch: 1, Start: 0}, {Epoch: 3, Start: 2}, {Epoch: 4, Start: 3}}
 		if !slices.Equal(got, want) {
-			t.Errorf("with epoch %d: %v, %v", damaged, got, err)
+			t.Errorf("with epoch %d: Epochs() = %v, %v; want %v", damaged, got, err, want)
 		}
 	}
 }
@@ -158,7 +158,7 @@ func TestRetentionFreesAFullDisk(t *testing.T) {
 	must(t, p.retainBytes(0))
 	faults.Clear()
 	if p = mustStart(t, faults); p.Log().FirstSegmentBase() != 2 {
-		t.Error("nothing was deleted")
+		t.Errorf("FirstSegmentBase() = %d after retention, want 2", p.Log().FirstSegmentBase())
 	}
 	requireLastStable(t, p, 3)
 }
@@ -197,7 +197,7 @@ func TestHighWatermarkOfADeletedTopicIsNotInherited(t *testing.T) {
 	must(t, err)
 	must(t, log.Append(1, plainBatch(0, 1)))
 	if p = mustStart(t, disk); p.HW() != 0 || p.LEO() != 1 {
-		t.Errorf("%d of %d records count as committed", p.HW(), p.LEO())
+		t.Errorf("HW() = %d, LEO() = %d; want 0 and 1", p.HW(), p.LEO())
 	}
 }
 
@@ -265,7 +265,7 @@ func TestPowerLossLeavesNoGapInACompactedLog(t *testing.T) {
 	spec.Config.Compact = true
 	log, err := dir.Open(spec)
 	if must(t, err); log.EndOffset() != 2 {
-		t.Errorf("the log ends at %d, after a gap from 2", log.EndOffset())
+		t.Errorf("EndOffset() = %d, want 2, where the gap begins", log.EndOffset())
 	}
 }
 

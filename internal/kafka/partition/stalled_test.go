@@ -19,7 +19,7 @@ func TestAFollowersFetchDoesNotWaitForAHungAppend(t *testing.T) {
 		return p.UpdateFollowerState(0, replica.FollowerFetch{Replica: 2, BrokerEpoch: -1}, new(Notifications))
 	}
 	if code := fetch(); code == kerr.KafkaStorageError {
-		t.Errorf("UpdateFollowerState() = %v although the partition is not locked", code)
+		t.Errorf("UpdateFollowerState() = %v although the partition is not locked, want another code", code)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -63,12 +63,13 @@ func TestLostAbortsAreRestoredFromTheBatches(t *testing.T) {
 					o := (i + 1) * step % p.LEO()
 					got := p.abortsOfFetch(t, o)
 					if a, aborted := want[o]; aborted && !slices.Contains(got, a) {
-						t.Fatalf("size %d, running %t: offset %d is served as committed", size, running, o)
+						t.Fatalf("size %d, running %t: AbortedIn() at offset %d = %v, want it to have %v",
+							size, running, o, got, a)
 					}
 				}
 				stored, err := mustStart(t, disk.AfterPowerLoss(1)).Log().Aborted(0, math.MaxInt64)
 				if len(stored) != len(want) {
-					t.Fatalf("the indexes hold %d of %d aborts: %v", len(stored), len(want), err)
+					t.Fatalf("Aborted() after a power loss has %d aborts, %v; want %d", len(stored), err, len(want))
 				}
 			}
 		}
@@ -108,6 +109,7 @@ func TestVerifyingAbortsReadsOnlyWhatAFetchNeeds(t *testing.T) {
 	}
 	short, long, repeated := readsOfFetch(3), readsOfFetch(0), readsOfFetch(0)
 	if short*2 > long || repeated*2 > long {
-		t.Errorf("%d reads for a short transaction, %d for a long one, and %d for that again", short, long, repeated)
+		t.Errorf("%d reads for a short transaction, %d for a long one, and %d for that again; want at most half of the second for the others",
+			short, long, repeated)
 	}
 }
