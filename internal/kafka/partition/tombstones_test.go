@@ -1,0 +1,12 @@
+package partition
+
+import "testing"
+
+func TestPurgedEndOnlyRises(t *testing.T) {
+	var tombstones Tombstones
+	tombstones.RaisePurgedEnd(7)
+	tombstones.RaisePurgedEnd(3)
+	if got := tombstones.purgedInThisRun(); got != 7 {
+		t.Errorf("purgedInThisRun() = %d, want 7", got)
+	}
+}
