@@ -46,8 +46,8 @@ func (f Follower) locked(fn func() error) error {
 	return fn()
 }
 
-// lockedAt is locked for the answer to a fetch at an offset. It refuses that answer if the log now
-// ends elsewhere, as it can after the partition has moved to another fetcher.
+// lockedAt is like locked, for the answer to a fetch at an offset. It refuses that answer if the log now ends
+// elsewhere, as it can after the partition has moved to another fetcher.
 func (f Follower) lockedAt(offset batch.Offset, fn func() error) error {
 	p := f.p
 	return f.locked(func() error {

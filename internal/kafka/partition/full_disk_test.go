@@ -56,7 +56,8 @@ func TestRetentionWithoutAReserveRevivesNoTransaction(t *testing.T) {
 			for range 10 {
 				must(t, errors.Join(h.append(), h.append(), h.append(), h.snapshot()))
 			}
-			must(t, errors.Join(h.follower().AppendFetched(h.LEO(), Fetched{HighWatermark: h.LEO()}), h.flush()))
+			err = h.follower().AppendFetched(h.LEO(), Fetched{HighWatermark: h.LEO()})
+			must(t, errors.Join(err, h.flush()))
 			h.disk.SetLimit(h.disk.Usage())
 			faults.HaltAfter(ops)
 			done = h.retainBytes(int64(seed%3*500)) == nil

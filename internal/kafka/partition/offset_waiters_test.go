@@ -35,7 +35,8 @@ func TestOffsetWaitersAnswerEachWaiterOnce(t *testing.T) {
 
 	done, failed := []kerr.Code{kerr.None}, []kerr.Code{kerr.NotLeaderOrFollower}
 	want := map[string][]kerr.Code{
-		"commit 2": done, "sync 4": done, "low 4": done, "commit 6": failed, "sync 6": failed, "low 6": failed,
+		"commit 2": done, "sync 4": done, "low 4": done,
+		"commit 6": failed, "sync 6": failed, "low 6": failed,
 	}
 	if !maps.EqualFunc(got, want, slices.Equal) {
 		t.Errorf("the waiters were called with %v, want %v", got, want)

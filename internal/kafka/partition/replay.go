@@ -14,8 +14,8 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// Replayer derives producer state from the snapshots and batches of one log. It changes nothing in the
-// partition and takes none of its locks, so it can run beside appends, and on a log that is being replaced.
+// Replayer derives producer state from the snapshots and batches of one log. It uses nothing that the
+// partition's mu guards, so it can run beside appends, and on a log that is being replaced.
 type Replayer struct {
 	log          *seglog.Log
 	maxProducers int

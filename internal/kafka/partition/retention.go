@@ -10,8 +10,8 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// Retention deletes a replica's expired local segments. A deletion takes these steps, and holds the
-// partition's mu only during the first and the third:
+// Retention deletes a replica's expired local segments. A deletion takes these steps. The partition's mu is
+// released between them, so that appends continue:
 //
 //  1. sealExpired selects the segments.
 //  2. The state of their producers is made durable, and so is the leader's log start where that stays.

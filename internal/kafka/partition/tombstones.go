@@ -18,9 +18,9 @@ type Tombstones struct {
 	purgedEnd atomic.Int64
 }
 
-// Hold keeps compaction from removing tombstones and transaction markers until release is called. It
-// is for a reader that builds state from the whole log, however long that takes: having read a value, it must
-// also get to see the value's tombstone.
+// Hold keeps compaction from removing tombstones and transaction markers until release is called. It is for a
+// reader that builds state from the whole log, however long that takes: having read a value, it must also get
+// to see the value's tombstone.
 //
 // A round of compaction that is in progress may still remove some, but an earlier round has already removed
 // the values that they delete.
