@@ -69,7 +69,7 @@ func (p *Partition) checkWritable(acksAll bool) kerr.Code {
 	switch {
 	case p.Offline():
 		return kerr.KafkaStorageError
-	case p.LeadershipEnded(), !p.IsLeader():
+	case p.Roles.LeadershipEnded(), !p.IsLeader():
 		return kerr.NotLeaderOrFollower
 	case acksAll && p.UnderMinISR():
 		return kerr.NotEnoughReplicas
@@ -122,11 +122,8 @@ func (p *Partition) prepareAppend(acksAll bool) kerr.Code {
 	if !acksAll && p.leader.IsHandingOver() {
 		return kerr.NotLeaderOrFollower
 	}
-	if acksAll && len(p.commitWaiters) >= maxCommitWaiters {
-		return kerr.NotEnoughReplicas
-	}
-	if len(p.syncWaiters) >= maxCommitWaiters { // The disk is stalled.
-		return kerr.KafkaStorageError
+	if code := p.waiters.checkRoom(acksAll); code != kerr.None {
+		return code
 	}
 	if err := p.loadProducers(); err != nil {
 		return p.ReportStorageError("loading producers", err)
@@ -181,15 +178,15 @@ func (p *Partition) write(v batch.View, o AppendOptions, n *Notifications) Appen
 	err := p.appendToLog(o.NowMs, v)
 	if p.LEO() > base { // The batch is in the log even if the flush after it failed.
 		err = errors.Join(err, p.recordProducer(v))
-		p.noteWrites(base, o.NowMs)
-		p.resumeIdleFollowers()
+		p.producers.noteWrites(base, o.NowMs)
+		p.Fetches.resumeFollowers(p.leader)
 	}
 	switch {
 	case errors.Is(err, seglog.ErrTooLarge):
 		return Refused(kerr.RecordListTooLarge)
 	case err != nil:
 		return Refused(p.ReportStorageError("append", err))
-	case p.LeadershipEnded(): // The append hung. Its batch stays in the log, but is not acknowledged.
+	case p.Roles.LeadershipEnded(): // The append hung. Its batch stays in the log, but is not acknowledged.
 		return Refused(kerr.NotLeaderOrFollower)
 	}
 	p.announceAppend(len(v), o.AcksAll, n)
@@ -202,8 +199,7 @@ func (p *Partition) write(v batch.View, o AppendOptions, n *Notifications) Appen
 // announceAppend starts to replicate, sync and commit the bytes just appended. The caller holds mu and leads.
 func (p *Partition) announceAppend(size int, acksAll bool, n *Notifications) {
 	view := p.leaderView()
-	p.uncommittedBytes = min(p.uncommittedBytes+size, enoughForAnyFetch)
-	p.followers.AddReadableBytes(size, n)
+	p.Fetches.onAppend(size, n)
 	if awaitsFollowers := acksAll && len(p.Role().ISR) > 1; !awaitsFollowers || n.HasFetches() {
 		p.startSync(&view)
 	}

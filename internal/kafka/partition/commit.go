@@ -1,45 +1,10 @@
 package partition
 
 import (
-	"cmp"
-	"slices"
-
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/waiting"
 )
-
-// enoughForAnyFetch is a byte count that satisfies any fetch.min.bytes. A fetch that is woken too early
-// counts the available bytes itself, and waits again.
-const enoughForAnyFetch = 1 << 30
-
-// maxCommitWaiters bounds the appends that wait for one partition's high watermark. A leader that is cut off
-// can neither commit nor shrink its ISR, while producers keep retrying.
-const maxCommitWaiters = 1 << 15
-
-// offsetWaiter waits for a watermark to reach an offset.
-type offsetWaiter struct {
-	offset batch.Offset
-	fn     func(kerr.Code)
-	batch  batch.View // if set, a copy of the batch that ends at offset; see NotifyOnBatchCommit
-}
-
-func (w offsetWaiter) compare(o batch.Offset) int { return cmp.Compare(w.offset, o) }
-
-// insertWaiter adds w to waiters, which are sorted by offset.
-func insertWaiter(waiters []offsetWaiter, w offsetWaiter) []offsetWaiter {
-	i, _ := slices.BinarySearchFunc(waiters, w.offset+1, offsetWaiter.compare)
-	return slices.Insert(waiters, i, w)
-}
-
-// completeWaiters adds the waiters up to an offset to n, and returns the others.
-func completeWaiters(waiters []offsetWaiter, upTo batch.Offset, n *Notifications) []offsetWaiter {
-	done := 0
-	for ; done < len(waiters) && waiters[done].offset <= upTo; done++ {
-		n.AddCompletion(waiters[done].fn, kerr.None)
-	}
-	return slices.Delete(waiters, 0, done)
-}
 
 // advanceHighWatermark raises the high watermark, and adds the requests that waited for it to n. The caller
 // holds mu.
@@ -50,31 +15,15 @@ func (p *Partition) advanceHighWatermark(hw batch.Offset, n *Notifications) {
 	}
 	p.hw.Store(int64(hw))
 	p.updateLastStable()
-	committed := p.batchEndingAt(hw)
-	p.commitWaiters = completeWaiters(p.commitWaiters, hw, n)
-	if committed != nil {
+	if committed := p.waiters.completeCommits(hw, n); committed != nil {
 		n.Offer(waiting.FreshBatch{Partition: p, Batch: committed})
 	}
-	readable := p.uncommittedBytes
-	if p.leader == nil || oldLSO < oldHW && p.LSO() > oldLSO { // A marker releases its whole transaction.
-		readable = enoughForAnyFetch
-	}
-	if hw == p.LEO() {
-		p.uncommittedBytes = 0
-	}
-	p.consumers.AddReadableBytes(readable, n)
+	// Only a leader counts its uncommitted bytes, and a marker releases its whole transaction.
+	uncounted := p.leader == nil || (oldLSO < oldHW && p.LSO() > oldLSO)
+	p.Fetches.onCommit(uncounted, hw == p.LEO(), n)
 	if p.env.FollowerReads {
-		p.followers.AddReadableBytes(enoughForAnyFetch, n)
+		p.Fetches.answerFollowers(n)
 	}
-}
-
-// batchEndingAt returns the oldest commit waiter's copy of its batch, if that ends at offset. The caller
-// holds mu.
-func (p *Partition) batchEndingAt(offset batch.Offset) batch.View {
-	if len(p.commitWaiters) == 0 || p.commitWaiters[0].offset != offset {
-		return nil
-	}
-	return p.commitWaiters[0].batch
 }
 
 // Committed reports whether what this broker appended below offset in a leader epoch is committed. The high
@@ -92,7 +41,7 @@ func (p *Partition) NotifyOnCommit(epoch int32, offset batch.Offset, fn func(ker
 
 // ConsumersWaitAt reports whether a consumer waits for the batch at that offset, and for no earlier one.
 func (p *Partition) ConsumersWaitAt(base batch.Offset) bool {
-	return p.HW() == base && p.consumers.Len()+p.consumers.Watches() > 0
+	return p.HW() == base && p.Fetches.hasConsumers()
 }
 
 // NotifyOnBatchCommit is NotifyOnCommit with a copy of the batch that ends at offset. The consumers that its
@@ -114,16 +63,8 @@ func (p *Partition) NotifyOnBatchCommit(epoch int32, offset batch.Offset, v batc
 	case p.Offline():
 		n.AddCompletion(fn, kerr.KafkaStorageError)
 	default:
-		p.commitWaiters = insertWaiter(p.commitWaiters, offsetWaiter{offset, fn, v})
+		p.waiters.addCommit(offsetWaiter{offset, fn, v})
 	}
-}
-
-// Waiters returns the list that is woken when Bound(isolation) moves.
-func (p *Partition) Waiters(isolation Isolation) *waiting.List {
-	if isolation == ReadLogEnd {
-		return &p.followers
-	}
-	return &p.consumers
 }
 
 // Notifications collects the waiting requests that a call has let proceed.

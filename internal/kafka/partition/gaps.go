@@ -19,16 +19,14 @@ import (
 // ErrMissing means that a reader has met a gap.
 var ErrMissing = fmt.Errorf("%w: segments are missing", seglog.ErrCorrupt)
 
-// Missing returns what SetMissing has stored, in order. The caller must not modify it.
+// Missing returns what Damage.SetMissing has stored, in order, or nil if the replica has no log. The caller
+// must not modify it.
 func (p *Partition) Missing() []startup.Gap {
-	if gaps := p.missing.Load(); gaps != nil && p.Log() != nil {
-		return *gaps
+	if gaps := p.Damage.storedGaps(); gaps != nil && p.Log() != nil {
+		return gaps
 	}
 	return nil
 }
-
-// SetMissing sets the log's gaps.
-func (p *Partition) SetMissing(gaps []startup.Gap) { p.missing.Store(&gaps) }
 
 // DropMissingSegments turns the sealed segments whose files are gone into gaps, as a start would. It reports
 // whether there were any.
@@ -43,7 +41,7 @@ func (p *Partition) DropMissingSegments() (dropped bool, err error) {
 	// An uncommitted record must not count as replicated when the followers pass its gap. They truncate it or
 	// commit it first, unless this leader has no follower to wait for.
 	end := p.HW()
-	if r := p.Role(); r.Leading && len(r.ISR) == 1 && len(p.commitWaiters) == 0 {
+	if r := p.Role(); r.Leading && len(r.ISR) == 1 && p.waiters.commitCount() == 0 {
 		end = p.LEO()
 	}
 	dropped, err = p.Log().DropMissingSegments(end, p.addGaps)
@@ -57,7 +55,7 @@ func (p *Partition) DropMissingSegments() (dropped bool, err error) {
 // addGaps records new gaps, in memory and for the next start. The caller holds mu.
 func (p *Partition) addGaps(lost []logdir.Range) error {
 	gaps := startup.AddGaps(p.Missing(), lost)
-	p.SetMissing(gaps)
+	p.Damage.SetMissing(gaps)
 	for _, offsets := range lost {
 		p.env.Log.Warn("the log goes on without segments that were removed while the node ran; to put their files back, stop the node first",
 			"partition", p.String(), "firstOffset", offsets.First, "lastOffset", offsets.Next-1)
@@ -71,7 +69,7 @@ func (p *Partition) Gaps() (gaps []startup.Gap) {
 		log := p.Log()
 		gap.First = max(gap.First, log.LeaderStart())
 		start := log.LocalStart()
-		adjoinsLog := gap.Next > start || gap.Next == start && !log.Tiered()
+		adjoinsLog := gap.Next > start || (gap.Next == start && !log.Tiered())
 		if gap.First < gap.Next && adjoinsLog {
 			gaps = append(gaps, gap)
 		}
@@ -147,7 +145,7 @@ func (p *Partition) HidesOutcomes(gap logdir.Range) (bool, error) {
 	if isRemote, err := p.isInRemoteTier(gap); isRemote || err != nil {
 		return isRemote, err
 	}
-	return p.InTransactionAt(gap.First)
+	return p.Replayer().InTransactionAt(gap.First)
 }
 
 // isInRemoteTier reports whether a gap's records were uploaded. It returns ErrRemotePending if that is
@@ -161,13 +159,4 @@ func (p *Partition) isInRemoteTier(gap logdir.Range) (bool, error) {
 		return false, ErrRemotePending
 	}
 	return copied >= gap.Next, nil
-}
-
-// InTransactionAt reports whether a transaction with records before offset o is still open there.
-func (p *Partition) InTransactionAt(o batch.Offset) (bool, error) {
-	if o <= p.LogStart() {
-		return false, nil
-	}
-	state, err := p.producersAt(p.Log(), o)
-	return err == nil && len(state.OpenTransactions()) > 0, err
 }

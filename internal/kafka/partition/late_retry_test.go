@@ -23,7 +23,7 @@ func produceUpTo(t *testing.T, p *Partition, end batch.Offset) {
 	t.Helper()
 	for at := p.LEO(); at < end; at += 2 {
 		if a := produce(p, int32(at)); a.Code != kerr.None || a.Base != at {
-			t.Fatalf("append at %d: %+v", at, a)
+			t.Fatalf("produce(%d) = %+v, want success at that offset", at, a)
 		}
 	}
 }
@@ -56,15 +56,18 @@ func duringEachSearchReadAfter(
 				synctest.Wait()
 				if blocked = len(result) == 0; !blocked {
 					if nth == 1 {
-						t.Error("the retry did not read the log")
+						t.Error("the retry returned without a read of the log, want at least one")
 					}
 					return
 				}
 				change(t, p)
 				end := p.LEO()
 				resume <- struct{}{}
-				if a := <-result; !slices.Contains(allowed, a.Code) || a.Code == kerr.None && a.Base != retriedOffset {
-					t.Errorf("got %v at %d, want one of %v", a.Code, a.Base, allowed)
+				a := <-result
+				wrongOffset := a.Code == kerr.None && a.Base != retriedOffset
+				if !slices.Contains(allowed, a.Code) || wrongOffset {
+					t.Errorf("the retry = %v at %d, want one of %v, and success only at %d",
+						a.Code, a.Base, allowed, retriedOffset)
 				}
 				if holes := p.Log().Holes(); p.LEO() != end || len(holes) > 0 {
 					t.Errorf("the log ends at %d, want %d; holes: %v", p.LEO(), end, holes)
@@ -84,11 +87,11 @@ func TestLateRetry_LeadershipReturnsAfterATruncation(t *testing.T) {
 			t.Run(fmt.Sprintf("end=%d,fetched=%d", end, fetched), func(t *testing.T) {
 				duringEachSearchRead(t, func(t *testing.T, p *Partition) {
 					p.SetRole(ledBy(2, 1), true)
-					must(t, p.TruncateDiverged(1, p.LEO(), replica.EpochEnd{Epoch: 0, End: end}))
+					must(t, p.AsFollower(1).TruncateDiverged(p.LEO(), replica.EpochEnd{Epoch: 0, End: end}))
 					for range fetched { // Batches of another size invalidate the search's file positions.
 						v, err := batch.Build(nil, batch.MetaWithoutProducer(p.LEO(), 1, 0), []batch.Record{{}})
 						must(t, err)
-						must(t, p.AppendFetched(1, p.LEO(), Fetched{Records: v}))
+						must(t, p.AsFollower(1).AppendFetched(p.LEO(), Fetched{Records: v}))
 					}
 					p.SetRole(ledBy(1, 2), true)
 					must(t, p.LoadProducers())
@@ -104,7 +107,7 @@ func TestLateRetry_RetentionDuringTheSearch(t *testing.T) {
 			followerFetchesAt(p, searchedLogEnd)
 			_, code := p.DeleteRecords(offset)
 			if deleted, err := p.Log().DeleteBefore(offset); code != kerr.None || deleted == 0 || err != nil {
-				t.Fatalf("%v; deleted %d segments: %v", code, deleted, err)
+				t.Fatalf("DeleteRecords() = %v, DeleteBefore() = %d, %v; want some segments deleted", code, deleted, err)
 			}
 		}
 	}
@@ -148,11 +151,12 @@ func TestLateRetry_WaitsForTheSyncOfItsOriginal(t *testing.T) {
 		p.NotifyOnSync(a.Epoch, a.End, func(code kerr.Code) { replies <- code })
 		synctest.Wait()
 		if a.Code != kerr.None || a.End != 2 || len(replies) > 0 || len(faults.Hits()) == 0 {
-			t.Errorf("%+v has %d replies while %v is blocked", a, len(replies), faults.Hits())
+			t.Errorf("produce(0) = %+v with %d replies while %v is blocked; want End 2, no reply and a blocked sync",
+				a, len(replies), faults.Hits())
 		}
 		close(resume)
 		if first, second := <-replies, <-replies; first != kerr.None || second != kerr.None {
-			t.Errorf("after the sync: %v and %v", first, second)
+			t.Errorf("the replies after the sync are %v and %v, want %v twice", first, second, kerr.None)
 		}
 	})
 }
@@ -168,13 +172,13 @@ func TestLateRetry_RepairDuringTheSearch(t *testing.T) {
 		must(t, err)
 		must(t, f.Close())
 		if a := produce(p, retriedOffset); a.Code != kerr.NotEnoughReplicas {
-			t.Fatalf("before the repair: %+v", a)
+			t.Fatalf("produce() before the repair = %+v, want %v", a, kerr.NotEnoughReplicas)
 		}
 	}
 	duringEachSearchReadAfter(t, damageLastByte, func(t *testing.T, p *Partition) {
 		must(t, p.Repair(0, p.Log().Holes()[0], original))
 		if a := produce(p, retriedOffset); a.Code != kerr.None {
-			t.Errorf("a search that began after the repair: %+v", a)
+			t.Errorf("produce() after the repair = %+v, want success", a)
 		}
 	}, kerr.None, kerr.NotEnoughReplicas, kerr.NotLeaderOrFollower)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/waiting"
 )
 
 // leaderView collects the inputs of the leader's decisions. The caller holds mu.
@@ -26,7 +27,7 @@ func (p *Partition) leaderView() replica.View {
 // mu and leads.
 func (p *Partition) updateISRAndWatermarks(v replica.View, n *Notifications) {
 	change := p.leader.PlanISR(&v)
-	p.memberBehind.Store(p.leader.HasMemberBehind())
+	p.Roles.setMemberBehind(p.leader.HasMemberBehind())
 	if change != nil {
 		p.env.ProposeISR(p, change)
 	}
@@ -38,7 +39,7 @@ func (p *Partition) updateISRAndWatermarks(v replica.View, n *Notifications) {
 // advanceCommit raises the high watermark as far as the replicas' copies allow, and completes the appends
 // that waited for this replica's sync. The caller holds mu and leads.
 func (p *Partition) advanceCommit(v *replica.View, n *Notifications) {
-	p.syncWaiters = completeWaiters(p.syncWaiters, v.LogEnd-v.AwaitingSync, n)
+	p.waiters.completeSyncs(v.LogEnd-v.AwaitingSync, n)
 	p.advanceHighWatermark(p.leader.HighWatermark(v), n)
 }
 
@@ -51,30 +52,20 @@ func (p *Partition) CommitWaitsFor(id meta.NodeID) bool {
 	return p.leader != nil && p.leader.CommitWaitsFor(new(p.leaderView()), id)
 }
 
-// RoleAndISRMemberBehind returns the role, and the result of replica.Leader.HasMemberBehind while that role
-// was current. It takes no lock, which a stalled write may hold.
-func (p *Partition) RoleAndISRMemberBehind() (*Role, bool) {
-	for {
-		if r, behind := p.Role(), p.memberBehind.Load(); p.Role() == r {
-			return r, behind && r.Leading
-		}
-	}
-}
-
 // publishLeaderState stores the leader's committed state in the Role, where readers see it, and then updates
 // the ISR and the watermarks. The caller holds mu.
 func (p *Partition) publishLeaderState(n *Notifications) {
 	if old, state := p.Role(), p.leader.State(); old.Partition != state {
 		r := *old
 		r.Partition = state
-		p.role.Store(&r)
+		p.Roles.set(&r)
 		switch {
 		case len(state.ISR) < len(old.ISR):
 			p.env.Metrics.ISRShrinks.Inc()
 		case len(state.ISR) > len(old.ISR):
 			p.env.Metrics.ISRExpands.Inc()
 		}
-		p.wakeFollowers()
+		p.Fetches.wakeFollowers(p.leader)
 	}
 	p.updateISRAndWatermarks(p.leaderView(), n)
 }
@@ -139,4 +130,42 @@ func (p *Partition) ReadReplica(rack string, offset batch.Offset) meta.NodeID {
 		return meta.NoNode
 	}
 	return p.leader.ReadReplica(p.env.Brokers(), rack, offset)
+}
+
+// SuspendFollower lets a follower's fetch session skip this partition until something changes. The follower
+// must be in sync, and must have seen the log from start to end, all of it committed, under the role seen.
+// SuspendFollower returns false if any of that has already changed.
+//
+// The next change queues w. The follower then counts as caught up until its session's latest fetch.
+func (p *Partition) SuspendFollower(
+	id meta.NodeID, seen *Role, start, end batch.Offset, w *waiting.Watch,
+) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	leadsAsSeen := p.Role() == seen && p.leader != nil
+	if !leadsAsSeen || !p.leader.InISR(id) {
+		return false
+	}
+	if logChanged := p.LogStart() != start || p.LEO() != end; logChanged || p.Offline() {
+		return false
+	}
+	p.Fetches.suspendFollower(idleFollower{id, end, w})
+	return true
+}
+
+// LaggingFollowers returns the followers that are behind this leader.
+func (p *Partition) LaggingFollowers() []replica.FollowerPosition {
+	r := p.Role()
+	if !r.Leading {
+		return nil
+	}
+	allCaughtUp := len(r.ISR) == len(r.Replicas) && p.HW() == p.LEO()
+	if allCaughtUp || !p.mu.TryLock() {
+		return nil
+	}
+	defer p.mu.Unlock()
+	if p.leader == nil {
+		return nil
+	}
+	return p.leader.FollowersBehind(p.LEO())
 }

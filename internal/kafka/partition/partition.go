@@ -8,62 +8,50 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/replica"
-	"github.com/kalda/kalda/internal/core/startup"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/kafka/waiting"
 )
 
 // ErrOffline is returned for a partition whose log directory has failed.
 var ErrOffline = errors.New("the log's directory is offline")
 
-// Partition is this broker's replica of one partition. Locks are taken in this order: mu, the log's locks,
-// and waiting.List. The atomic fields can be read without a lock. mu guards the fields in its own block.
+// Partition is this broker's replica of one partition. Most of its state is in parts, each of which owns its
+// fields and says what guards them. Partition holds the mutex and the log, and coordinates the parts.
+//
+// Locks are taken in this order: mu, the log's locks, and waiting.List.
 type Partition struct {
+	// These never change.
 	env    *Env
 	topic  string
 	id     meta.UUID
 	number int32
 
-	location      atomic.Pointer[logLocation]
-	role          atomic.Pointer[Role]
-	deferredRole  atomic.Pointer[Role] // see DeferRole
-	endedBefore   atomic.Int32         // see EndEpochsBefore
-	config        atomic.Pointer[Config]
-	hw            atomic.Int64
-	failedRepairs atomic.Pointer[FailedRepairs]
-	doubt         atomic.Uint32 // a replica.Doubt; lowered only under mu
-	endAfterDoubt atomic.Int64  // the end of the log when the doubt was last lowered
-	savedStart    atomic.Int64  // a LeaderStart that is known to be durable; see ExpiredLocally
-	lowestRead    atomic.Int64  // see TrackLowestRead; the offset plus one, or 0
-	purgedEnd     atomic.Int64  // see PurgedEnd
-	memberBehind  atomic.Bool   // see RoleAndISRMemberBehind
-	retriesSync   atomic.Bool   // see retrySync
-	remoteVersion atomic.Uint64
-	missing       atomic.Pointer[[]startup.Gap]
-	unfitness     atomic.Pointer[Unfitness]
+	// These can be read without a lock. Every request reads the first four, so they are adjacent.
+	location   atomic.Pointer[logLocation] // never nil; changes when the log is opened, moved or replaced
+	Roles      Roles                       // the current role, and what is known about the next
+	config     atomic.Pointer[Config]      // the topic's newest configuration
+	hw         atomic.Int64                // the high watermark; falls only when the log loses records
+	Damage     Damage                      // the log's gaps, its failed repairs and its need of a replacement
+	Tombstones Tombstones                  // how compaction may remove tombstones and markers
+	// savedStart is the log's LeaderStart when a follower last found that durable, on reporting its position.
+	// A truncation below it lowers it.
+	savedStart atomic.Int64
+	// retriesSync is set while a timer is due to ask again for a sync that could not be attempted.
+	retriesSync atomic.Bool
 
-	mu                  sync.Mutex
-	matched             *matchedLeader // see updateDoubtAfterFetch
-	removed             bool
-	appliedConfig       *Config           // The log has this configuration or a newer one; see ApplyConfig.
-	leader              *replica.Leader   // nil unless leading
-	recovery            *replica.Recovery // while catching up
-	uncommittedBytes    int               // an upper bound on the bytes above the high watermark
-	commitWaiters       []offsetWaiter    // sorted by offset
-	syncWaiters         []offsetWaiter    // for acks=1; sorted by offset
-	lowWatermarkWaiters []*offsetWaiter   // for the low watermark
-	idleFollowers       []idleFollower
+	// mu serializes appends, truncations and changes of role. It guards the fields below it, except where a
+	// part says otherwise.
+	mu            sync.Mutex
+	removed       bool            // set for good by Remove
+	appliedConfig *Config         // set by ApplyConfig; the log has this configuration or a newer one
+	leader        *replica.Leader // the followers' progress and the ISR; nil unless leading
+	doubt         doubtState      // whether the replica may lack records, and its catch-up
+	waiters       offsetWaiters   // the appends and DeleteRecords requests that wait for a watermark
+	producers     producerState   // the producers' sequences and open transactions
+	Fetches       FetchWaiters    // the fetches that wait for a change
 
-	producers producerState
-
-	consumers waiting.List // woken when the high watermark moves
-	followers waiting.List // woken by appends
-
-	deleteHolds atomic.Int32 // see HoldDeletes
-
-	Traffic Traffic
+	Traffic Traffic // counters, which need no lock
 }
 
 // logLocation is the log and its directory. A move to another directory replaces both at once.
@@ -78,7 +66,7 @@ func New(env *Env, t *meta.Topic, n int32, config *Config) *Partition {
 	p := &Partition{env: env, topic: t.Name, id: t.ID, number: n, appliedConfig: config}
 	p.location.Store(&logLocation{})
 	p.config.Store(config)
-	p.role.Store(&Role{Partition: t.Partitions[n]})
+	p.Roles.set(&Role{Partition: t.Partitions[n]})
 	return p
 }
 
@@ -180,7 +168,7 @@ func (p *Partition) ApplyConfig() {
 		l.SetConfig(c.Log)
 		if l.LogStart() != start { // Tiering has ended.
 			p.updateLastStable()
-			p.wakeFollowers()
+			p.Fetches.wakeFollowers(p.leader)
 		}
 	}
 	p.mu.Unlock()
@@ -193,4 +181,22 @@ func (p *Partition) ReportStorageError(operation string, err error) kerr.Code {
 		dir.ReportError(p, operation, err)
 	}
 	return kerr.KafkaStorageError
+}
+
+// Busy reports whether an operation holds the replica, such as a truncation, which syncs meanwhile. A
+// fetcher then passes over it, so that its other partitions do not wait.
+func (p *Partition) Busy() bool {
+	if !p.mu.TryLock() {
+		return true
+	}
+	p.mu.Unlock()
+	return false
+}
+
+// reportIfError passes an error of the log, if there is one, to the directory and returns it.
+func (p *Partition) reportIfError(operation string, err error) error {
+	if err != nil {
+		_ = p.ReportStorageError(operation, err)
+	}
+	return err
 }

@@ -11,45 +11,6 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// Unfitness says which duties a replica leaves to the others while its log awaits a replacement.
-type Unfitness struct {
-	HandOver    bool // It gives up the leadership of LeaderEpoch, and then follows as usual.
-	LeaderEpoch int32
-	Unwritable  bool // It cannot append, so as a follower it leaves the ISR without delaying acks=all.
-	Lost        bool // The others lack the same records, so none would do better.
-	LacksRoom   bool // The disk has no room for the new log.
-}
-
-// SetUnfitness marks the log as awaiting a replacement, or with nil ends that.
-func (p *Partition) SetUnfitness(u *Unfitness) { p.unfitness.Store(u) }
-
-// AwaitsReplacement reports whether the log has damage that cannot be repaired in place.
-func (p *Partition) AwaitsReplacement() bool { return p.unfitness.Load() != nil }
-
-// LacksLostRecords reports whether such damage is in records that no other replica has.
-func (p *Partition) LacksLostRecords() bool {
-	u := p.unfitness.Load()
-	return u != nil && u.Lost
-}
-
-// AwaitsRoom reports whether the replacement of the log waits for disk space.
-func (p *Partition) AwaitsRoom() bool {
-	u := p.unfitness.Load()
-	return u != nil && u.LacksRoom
-}
-
-// UnfitForRole reports whether the replica gives up its present role; see Unfitness.
-func (p *Partition) UnfitForRole() bool {
-	u, role := p.unfitness.Load(), p.Role()
-	if u == nil {
-		return false
-	}
-	if role.Following {
-		return u.Unwritable
-	}
-	return u.HandOver && u.LeaderEpoch == role.LeaderEpoch
-}
-
 // KnowsRemoteProducers reports whether the log still has the producer state at the end of its remote tier.
 func (p *Partition) KnowsRemoteProducers() bool {
 	log := p.Log()
@@ -173,7 +134,7 @@ func (r *Replacement) loadProducers(end batch.Offset) error {
 	if hole := r.old.HoleAt(end); hole != nil {
 		end = hole.First
 	}
-	state, err := r.p.producersAt(r.old, end)
+	state, err := r.p.replayerOf(r.old).producersAt(end)
 	if err == nil {
 		r.producers = state
 	} else if continuesRemoteTier(r.old) { // An open transaction may have remote records.
@@ -217,7 +178,10 @@ func (r *Replacement) attach() {
 		p.SetLog(p.Dir(), r.Target(), p.HW())
 		_ = p.reportIfError("loading producers", p.loadProducers())
 	}
-	p.SetMissing(r.gaps)
-	p.SetUnfitness(nil)
-	p.consumers.WakeAll()
+	p.Damage.SetMissing(r.gaps)
+	p.Damage.SetUnfitness(nil)
+	p.Fetches.wakeConsumers()
 }
+
+// UnfitForRole reports whether the replica gives up its present role; see Unfitness.
+func (p *Partition) UnfitForRole() bool { return p.Damage.currentUnfitness().rulesOut(p.Role()) }

@@ -41,7 +41,7 @@ func (r *Role) InISR(id meta.NodeID) bool { return slices.Contains(r.ISR, id) }
 func (r *Role) LeadsSince(epoch int32) bool { return r.Leading && r.leaderSince <= epoch }
 
 // Role returns the current role.
-func (p *Partition) Role() *Role { return p.role.Load() }
+func (p *Partition) Role() *Role { return p.Roles.get() }
 
 // IsLeader reports whether this broker leads the partition.
 func (p *Partition) IsLeader() bool { return p.Role().Leading }
@@ -79,14 +79,14 @@ func (p *Partition) setRole(state *meta.Partition, active bool, n *Notifications
 	if active && state.Leader == p.env.NodeID {
 		// Another replica may have led in the epochs that this one has missed, so it must catch up again.
 		if old.Leading && state.Recovering && state.LeaderEpoch > old.LeaderEpoch+1 {
-			p.role.Store(&Role{Partition: old.Partition})
+			p.Roles.set(&Role{Partition: old.Partition})
 			p.endRole(n)
 		}
 		p.catchUpOrLead(state, n)
 		return
 	}
-	p.role.Store(&Role{Partition: state, Following: active && state.Leader != meta.NoNode})
-	p.consumers.ResumeSessions() // A follower serves consumers only while it is in the ISR.
+	p.Roles.set(&Role{Partition: state, Following: active && state.Leader != meta.NoNode})
+	p.Fetches.resumeConsumers() // A follower serves consumers only while it is in the ISR.
 	if old.Leading || old.LeaderEpoch != state.LeaderEpoch || !active {
 		p.endRole(n)
 	}
@@ -94,7 +94,8 @@ func (p *Partition) setRole(state *meta.Partition, active bool, n *Notifications
 
 // endRole drops the state of the previous role, and fails the requests that wait on it. The caller holds mu.
 func (p *Partition) endRole(n *Notifications) {
-	p.leader, p.recovery = nil, nil
+	p.leader = nil
+	p.doubt.endCatchUp()
 	p.failWaiters(kerr.NotLeaderOrFollower, n)
 }
 
@@ -117,15 +118,12 @@ func (p *Partition) becomeLeader(state *meta.Partition, n *Notifications) {
 		leader.SetPredecessor(old.Partition)
 	}
 	p.leader = leader
-	p.uncommittedBytes = 0
 	p.SetDoubt(replica.NoDoubt)
-	if p.HW() < r.epochStart {
-		p.uncommittedBytes = enoughForAnyFetch
-	}
+	p.Fetches.onNewLeaderEpoch(p.HW() < r.epochStart)
 	p.Log().AssignEpoch(batch.Epoch(state.LeaderEpoch), r.epochStart)
-	p.role.Store(r)
-	p.consumers.WakeAll()
-	p.wakeFollowers()
+	p.Roles.set(r)
+	p.Fetches.wakeConsumers()
+	p.Fetches.wakeFollowers(p.leader)
 	p.updateISRAndWatermarks(p.leaderView(), n)
 }
 
@@ -148,13 +146,20 @@ func (p *Partition) FailWaiters() {
 
 // failWaiters completes all waits with an error and wakes all fetches. The caller holds mu.
 func (p *Partition) failWaiters(code kerr.Code, n *Notifications) {
-	for _, w := range slices.Concat(p.commitWaiters, p.syncWaiters) {
-		n.AddCompletion(w.fn, code)
+	p.waiters.failAll(code, n)
+	p.Fetches.wakeConsumers()
+	p.Fetches.wakeFollowers(p.leader)
+}
+
+// Stopped reports whether the replica neither leads nor follows.
+func (r *Role) Stopped() bool { return !r.Leading && !r.Following && !r.CatchingUp }
+
+// MetadataState returns the partition as the latest UpdateMetadata request described it, or nil in
+// KRaft mode. Unlike the role, it marks the offline replicas, and names the leader of a replica that was
+// stopped.
+func (p *Partition) MetadataState() *meta.Partition {
+	if !p.env.ZooKeeper {
+		return nil
 	}
-	for _, w := range p.lowWatermarkWaiters {
-		n.AddCompletion(w.fn, code)
-	}
-	p.commitWaiters, p.syncWaiters, p.lowWatermarkWaiters = nil, nil, nil
-	p.consumers.WakeAll()
-	p.wakeFollowers()
+	return p.env.Metadata().TopicByID(p.ID()).Partition(p.Number())
 }

@@ -59,7 +59,7 @@ func (q *fetch) readConverted(f *fetchPartition, limit int, minOne bool) {
 		c.Magic = 1
 	}
 	if !f.hosted.IsRemote(f.offset) {
-		f.hosted.TrackLowestRead(f.offset)
+		f.hosted.Damage.TrackLowestRead(f.offset)
 	}
 	switch err := q.convertLog(&c, f); {
 	case err == nil || len(c.Set) > 0: // An error after some messages is left for the next fetch to report.
@@ -132,7 +132,7 @@ func (q *fetch) readForConversion(f *fetchPartition, from, bound batch.Offset) (
 		return s, err
 	}
 	s.Release()
-	f.result.awaitsRemote, f.result.remoteChangeCount = true, f.hosted.RemoteChangeCount()
+	f.result.awaitsRemote, f.result.remoteChangeCount = true, f.hosted.Fetches.RemoteChangeCount()
 	s, _, err = f.hosted.ReadRemote(&partition.RemoteRead{
 		From: from, Bound: bound, MaxBytes: conversionReadBytes, MinOne: true, Reader: q.conn,
 	})
