@@ -51,7 +51,7 @@ func analyzeBatches(batches []byte, end batch.Offset) (s appendInfo, err error) 
 func (l *Log) Append(now int64, batches []byte) error {
 	l.mu.Lock()
 	err := l.append(now, batches)
-	due := err == nil && l.flushDue(now)
+	due := err == nil && l.flushes.isDue(now, l.EndOffset(), l.cfg.Load())
 	l.mu.Unlock()
 	if !due {
 		return err
@@ -108,43 +108,19 @@ func (l *Log) append(now int64, batches []byte) error {
 	if err := s.writeIndexes(indexBufferBytes); err != nil {
 		return l.wrapErr("write index", err)
 	}
-	if err := l.writeBatches(s, batches, size); err != nil {
+	if err := l.end.write(s, batches, size); err != nil {
 		l.dir.appendFailed.Store(true)
 		return l.wrapErr("append", err)
 	}
 	// From here on nothing fails.
 	l.indexBatches(s, batches, size)
-	if l.flushes.unsyncedSinceMs == 0 || l.RecoveryPoint() >= l.EndOffset() {
-		// A request may have arrived before the last flush.
-		l.flushes.unsyncedSinceMs = max(l.flushes.unsyncedSinceMs, now)
-	}
+	l.flushes.noteAppend(now, l.EndOffset())
 	end := info.last + 1
 	s.size.Store(size + int64(len(batches)))
 	s.recentAppends.Load().push(end, size+int64(len(batches)))
-	l.end.Store(int64(end))
+	l.end.publish(end)
 	l.dir.limitDirtyBytes(s, size, size+int64(len(batches)))
 	return nil
-}
-
-// writeBatches writes b at position size, the end of the segment. If the write fails, it truncates whatever
-// was written. If the truncation fails too, the next call truncates before it writes.
-func (l *Log) writeBatches(s *segment, b []byte, size int64) error {
-	h, err := s.open()
-	if err != nil {
-		return err
-	}
-	defer h.Release()
-	if l.hasPartialWrite {
-		if err := h.Truncate(size); err != nil {
-			return err
-		}
-		l.hasPartialWrite = false
-	}
-	// The byte count of WriteAt does not show whether anything was written: os.File reports 0 for a write that
-	// filled the disk with a part of b.
-	_, err = h.WriteAt(b, size)
-	l.hasPartialWrite = err != nil && h.Truncate(size) != nil
-	return err
 }
 
 // indexBatches adds the batches that were written at pos to the indexes and the epoch cache.
@@ -155,7 +131,7 @@ func (l *Log) indexBatches(s *segment, batches []byte, pos int64) {
 		s.indexBatch(&h, interval)
 		l.epochs.assign(h.Epoch, h.Base)
 		if isEmptyBatch(&h) {
-			l.emptyEnd.Store(int64(h.Last + 1))
+			l.end.noteEmptyBatch(h.Last + 1)
 		}
 		pos += h.Size
 		batches = batches[h.Size:]
@@ -209,16 +185,13 @@ func (l *Log) CreateOnDisk() error {
 // createOnDisk creates the folder, partition.metadata and the first segment, in that order. Before that, it
 // durably removes the checkpoint entries of any deleted log of the same name. The caller holds mu.
 func (l *Log) createOnDisk(now int64) error {
-	fsys := l.dir.fs
-	if !l.folder.exists {
+	if !l.folder.isOnDisk() {
 		if err := l.dir.eraseStaleCheckpointEntries(l); err != nil {
 			return err
 		}
-		if err := fsys.MkdirAll(l.Path(), 0o755); err != nil {
+		if err := l.folder.create(l.dir.fs); err != nil {
 			return err
 		}
-		l.folder.exists = true
-		l.folder.unsynced |= nameOfFolder
 	}
 	if err := l.writePartitionMetadata(); err != nil {
 		return err
@@ -250,34 +223,21 @@ func (l *Log) addSegment(now int64, base batch.Offset) error {
 	if len(l.segments()) == 0 && base > 0 {
 		// Only this file's name records where the log starts, so the name must be durable before the next
 		// checkpoint lists base as the recovery point.
-		if err := l.syncNames(namesOfFiles | nameOfFolder); err != nil {
+		if err := l.folder.syncNames(l.dir.fs, l.dir.path, namesOfFiles|nameOfFolder); err != nil {
 			return l.failOnSyncError(errors.Join(err, f.Close()))
 		}
 	}
 	s.logFile.Adopt(l.dir.opts.FileBudget, f).Release()
 	s.size.Store(0)
 	s.newest.loaded, s.offsetIndex.loaded, s.timeIndex.loaded = true, true, true
-	l.folder.unsynced |= namesOfFiles
+	l.folder.markUnsynced(namesOfFiles)
 	s.activate(now, l.cfg.Load(), base)
 	segs := l.segments()
 	next := append(slices.Clip(segs), s)
 	l.segs.Store(&next)
 	l.createFilesForExternalTools(s)
-	if l.folder.hasResetMarker {
-		l.removeResetMarker()
-	}
+	l.folder.segmentAdded(l.dir.fs)
 	return nil
-}
-
-// syncNames makes directory entries durable.
-func (l *Log) syncNames(names unsyncedNames) (err error) {
-	if names&namesOfFiles != 0 {
-		err = l.dir.fs.SyncDir(l.Path())
-	}
-	if names&nameOfFolder != 0 && err == nil {
-		err = l.dir.fs.SyncDir(l.dir.path)
-	}
-	return err
 }
 
 // roll seals the active segment and starts a new one at offset base. The caller holds mu. The steps are:
@@ -328,7 +288,7 @@ func (l *Log) replaceEmptySegment(now int64, base batch.Offset) error {
 		if err := createMarker(l.dir.fs, l.filePath(logdir.FileResetMarker)); err != nil {
 			return err
 		}
-		l.folder.hasResetMarker = true
+		l.folder.noteResetMarker()
 		if err := l.dir.fs.SyncDir(l.Path()); err != nil {
 			return err
 		}

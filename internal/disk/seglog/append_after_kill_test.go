@@ -65,7 +65,7 @@ func TestFullTruncationLeavesNoEpochOnDisk(t *testing.T) {
 	disk := vfs.NewMem()
 	l := openLog(t, openDir(t, disk))
 	appendBatches(t, l, 40)
-	noErrors(t, l.Flush(), l.writeEpochs(l.epochs.encode()))
+	noErrors(t, l.Flush(), l.epochs.writeNow(l.dir.fs, &l.folder))
 	noErrors(t, l.TruncateFully(500))
 	wantNoEpochOnDisk(t, l, disk.AfterPowerLoss(0))
 }
@@ -78,7 +78,7 @@ func TestRepeatedFullTruncationLeavesNoEpochOnDisk(t *testing.T) {
 		faults := vfstest.NewFaults(disk)
 		l := openLog(t, openDir(t, faults))
 		appendBatches(t, l, 10)
-		noErrors(t, l.Flush(), l.writeEpochs(l.epochs.encode()))
+		noErrors(t, l.Flush(), l.epochs.writeNow(l.dir.fs, &l.folder))
 		faults.HaltAfter(step)
 		completed = l.TruncateFully(500) == nil
 
@@ -93,7 +93,7 @@ func TestFullTruncationUsesTheReserveForTheEpochFile(t *testing.T) {
 	t.Parallel()
 	disk := vfs.NewMem()
 	l, _ := openWithReserve(t, disk)
-	noErrors(t, l.Flush(), l.writeEpochs(l.epochs.encode()))
+	noErrors(t, l.Flush(), l.epochs.writeNow(l.dir.fs, &l.folder))
 	disk.SetLimit(vfs.Usage{Bytes: disk.Usage().Bytes})
 	l.mu.Lock()
 	err := l.clearEpochs() // A reset frees no space if it sets the segments aside.

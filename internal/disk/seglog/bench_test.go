@@ -113,7 +113,7 @@ func BenchmarkOpen(b *testing.B) {
 		}
 		_ = l.active().seal()
 		l.active().closeFiles()
-		l.recoveryPoint.Store(1)
+		l.flushes.restartAt(1)
 	}
 	_ = d.saveCheckpoints()
 	for _, clean := range []bool{true, false} {

@@ -118,21 +118,21 @@ func logsToPostpone(logs []*Log, now int64) map[*Log]bool {
 	var unsynced, mayWait []unsyncedLog
 	postponed, epochFiles := map[*Log]bool{}, 0
 	for _, l := range logs {
-		if !l.loaded.Load() {
+		if !l.life.isLoaded() {
 			continue
 		}
 		l.mu.Lock()
 		switch synced := l.RecoveryPoint() >= l.EndOffset(); {
-		case l.closed: // It was deleted after it was queued.
+		case l.life.isClosed(): // It was deleted after it was queued.
 		case synced && l.onlyEpochsDirty():
 			epochFiles++
 			if epochFiles > flushesPerCheckpoint {
 				postponed[l] = true
 			}
 		case !synced && l.unflushedBytes() > busyLogBytes:
-			mayWait = append(mayWait, unsyncedLog{l, now - l.flushes.unsyncedSinceMs})
+			mayWait = append(mayWait, unsyncedLog{l, l.flushes.unsyncedAgeMs(now)})
 		case !synced:
-			unsynced = append(unsynced, unsyncedLog{l, now - l.flushes.unsyncedSinceMs})
+			unsynced = append(unsynced, unsyncedLog{l, l.flushes.unsyncedAgeMs(now)})
 		}
 		l.mu.Unlock()
 	}

@@ -100,7 +100,7 @@ func (d *Dir) entriesOutdated(l *Log) bool {
 	cleaned, hasCleaned := d.cleanedOffsets.entries[tp]
 	return !hasPoint || point > l.RecoveryPoint() ||
 		hasStart != l.needsStartEntry(start, segs[0].base) || hasStart && savedStart != start ||
-		int64(start) != l.durableStart.Load() ||
+		start != l.start.durableOffset() ||
 		l.CleanedOffset() >= 0 && (!hasCleaned || cleaned != l.CleanedOffset())
 }
 
@@ -125,10 +125,10 @@ func (d *Dir) writeCheckpoints(postponeRecoveryPoints bool) error {
 	points := d.entriesToKeep(&d.recoveryPoints)
 	starts := d.entriesToKeep(&d.startOffsets)
 	cleaned := d.entriesToKeep(&d.cleanedOffsets)
-	type change struct{ from, to int64 }
+	type change struct{ from, to batch.Offset }
 	changedStarts := map[*Log]change{}
 	for tp, l := range d.logs {
-		durableStart := l.durableStart.Load() // first; see forgetDurableStart
+		durableStart := l.start.durableOffset() // first; see logStart.forgetDurable
 		segs := l.segments()
 		if len(segs) == 0 { // The log is new, or its segments are being replaced.
 			continue
@@ -144,8 +144,8 @@ func (d *Dir) writeCheckpoints(postponeRecoveryPoints bool) error {
 		if l.needsStartEntry(start, segs[0].base) {
 			starts[tp] = start
 		}
-		if int64(start) != durableStart {
-			changedStarts[l] = change{durableStart, int64(start)}
+		if start != durableStart {
+			changedStarts[l] = change{durableStart, start}
 		}
 		if o := l.CleanedOffset(); o >= 0 {
 			cleaned[tp] = o
@@ -158,7 +158,7 @@ func (d *Dir) writeCheckpoints(postponeRecoveryPoints bool) error {
 	startsErr := d.saveCheckpoint(&d.startOffsets, logdir.FileStartOffsets, starts)
 	if startsErr == nil {
 		for l, start := range changedStarts {
-			l.durableStart.CompareAndSwap(start.from, start.to)
+			l.start.confirmDurable(start.from, start.to)
 		}
 	}
 	cleanedErr := d.saveCheckpoint(&d.cleanedOffsets, logdir.FileCleanedOffsets, cleaned)

@@ -22,7 +22,7 @@ import (
 func forgottenWork(l *Log) string {
 	d := l.dir
 	switch {
-	case l.closed || l.syncErr != nil || slices.Contains(d.queue.logs, l):
+	case !l.life.isOpen() || slices.Contains(d.queue.logs, l):
 		return ""
 	case len(l.Holes()) > 0 || l.damageHints != nil && len(l.damageHints.saved) > len(l.damageHints.unverified):
 		return "holes or stale hints"
@@ -146,7 +146,7 @@ func runQueueSchedule(t *testing.T, seed uint64, succeeded map[string]int) {
 			}
 		}
 	}
-	for step := 0; step < 60 && f.log.active() != nil && f.log.syncErr == nil; step++ {
+	for step := 0; step < 60 && f.log.active() != nil && f.log.life.failure() == nil; step++ {
 		if j.faults.Clear(); seed%4 > 0 && r.IntN(3) == 0 {
 			op := []vfstest.Op{vfstest.OpOpen, vfstest.OpWrite, vfstest.OpRename, vfstest.OpRemove}[r.IntN(4)]
 			j.faults.Fail(op, "", 1+r.IntN(4), vfstest.Fault{Err: syscall.ENOSPC, Forever: r.IntN(2) == 0})

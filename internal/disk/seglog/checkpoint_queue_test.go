@@ -18,7 +18,7 @@ func workForCheckpoint(l *Log) string {
 	switch {
 	case slices.ContainsFunc(l.segments(), hasOpenFile):
 		return "an open file"
-	case !l.loaded.Load() || !l.folder.exists:
+	case !l.life.isLoaded() || !l.folder.exists:
 		return ""
 	case len(l.dirtySegments(false)) > 0 || l.RecoveryPoint() < l.EndOffset():
 		return "unsynced segments"

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync/atomic"
 
 	"github.com/kalda/kalda/internal/disk/segscan"
 	"github.com/kalda/kalda/internal/format/batch"
@@ -15,8 +16,34 @@ import (
 // Compaction replaces segments with smaller ones while the log is in use. The log's owner decides which
 // records stay. This file lets the owner read the segments, and rewrite.go lets the owner replace them.
 
+// compactionState is how far a log is compacted, and which rewrite of its segments is under way.
+//
+// Invariant: at most one rewrite is under way, because all rewrites of a log use the same file names.
+//
+// It needs no lock.
+type compactionState struct {
+	// cleaned is the offset up to which the log is compacted, or -1 if it never was. Cleaning.Finish sets it.
+	// A truncation or a replacement of the log lowers it.
+	cleaned atomic.Int64
+	// rewrite is the rewrite that is under way, from Cleaning.Rewrite until its Finish or Discard, or nil.
+	rewrite atomic.Pointer[Rewriting]
+}
+
+func (c *compactionState) cleanedOffset() batch.Offset { return batch.Offset(c.cleaned.Load()) }
+
+func (c *compactionState) setCleaned(o batch.Offset) { c.cleaned.Store(int64(o)) }
+
+// lowerCleaned lowers the cleaned offset to at most o. The caller holds Log.mu.
+func (c *compactionState) lowerCleaned(o batch.Offset) { c.setCleaned(min(c.cleanedOffset(), o)) }
+
+// beginRewrite admits w, or returns false if another rewrite is under way.
+func (c *compactionState) beginRewrite(w *Rewriting) bool { return c.rewrite.CompareAndSwap(nil, w) }
+
+// endRewrite ends w, unless it has ended already.
+func (c *compactionState) endRewrite(w *Rewriting) { c.rewrite.CompareAndSwap(w, nil) }
+
 // CleanedOffset returns the offset up to which the log is compacted, or -1 if it never was.
-func (l *Log) CleanedOffset() batch.Offset { return batch.Offset(l.cleanedOffset.Load()) }
+func (l *Log) CleanedOffset() batch.Offset { return l.compaction.cleanedOffset() }
 
 // Finish records that the log is compacted up to offset o. It returns ErrChanged if a hole was found or
 // repaired since StartCleaning. A lower offset than before is durable at once. A higher one is durable after
@@ -26,7 +53,7 @@ func (c *Cleaning) Finish(o batch.Offset) error {
 	l.mu.Lock()
 	err := c.prepareForChange()
 	if err == nil {
-		l.cleanedOffset.Store(int64(min(o, l.EndOffset())))
+		l.compaction.setCleaned(min(o, l.EndOffset()))
 	}
 	l.mu.Unlock()
 	if err != nil {
@@ -54,7 +81,7 @@ func (l *Log) SaveCleanedOffset() error {
 // prepareForChange is Log.prepareForChange, and also fails if a hole was found or repaired since
 // StartCleaning. The caller holds mu.
 func (c *Cleaning) prepareForChange() error {
-	if c.holeChanges != c.log.holes.changes {
+	if c.holeChanges != c.log.holes.changeCount() {
 		return fmt.Errorf("%s: %w", c.log, ErrChanged)
 	}
 	return c.log.prepareForChange()
@@ -78,7 +105,7 @@ type Cleaning struct {
 	log         *Log
 	segs        []*segment
 	chunkBytes  int64
-	holeChanges int // the value of Log.holes.changes when the round started
+	holeChanges int // the value of holeSet.changeCount when the round started
 }
 
 // StartCleaning starts a round of compaction, which reads and writes chunk bytes at a time.
@@ -88,7 +115,7 @@ func (l *Log) StartCleaning(chunk int) (*Cleaning, error) {
 	}
 	l.mu.Lock()
 	c := &Cleaning{log: l, segs: l.segments(), chunkBytes: int64(max(chunk, 1<<10))}
-	c.holeChanges = l.holes.changes
+	c.holeChanges = l.holes.changeCount()
 	l.mu.Unlock()
 	for _, s := range c.segs {
 		if s.size.Load() < 0 {
@@ -150,7 +177,7 @@ func (c *Cleaning) ChangedFromSegment(i int) bool {
 	segs := c.log.segments()
 	at := slices.Index(segs, c.segs[i])
 	remaining := c.segs[i:]
-	return c.log.closed || c.holeChanges != c.log.holes.changes ||
+	return c.log.life.isClosed() || c.holeChanges != c.log.holes.changeCount() ||
 		at < 0 || at+len(remaining) > len(segs) || !slices.Equal(segs[at:at+len(remaining)], remaining)
 }
 

@@ -26,26 +26,63 @@ type damageHint struct {
 	Next  batch.Offset `json:"next"`
 }
 
-// damageHints is the state of logdir.FileDamageHints. It is guarded by the log's mu.
+// damageHints is the state of logdir.FileDamageHints.
+//
+// Invariant: a hint from an earlier run stays in the file until its offsets have been verified.
+//
+// Log.mu guards it once the log is open.
 type damageHints struct {
 	saved       []damageHint // what the file holds
-	unverified  []damageHint // hints from an earlier run; they stay in the file until they have been verified
+	unverified  []damageHint // the hints from an earlier run that have not been verified yet
 	writeFailed bool         // The last write failed, and that was logged.
 }
 
-// loadDamageHints reads logdir.FileDamageHints, which is known to exist. The caller holds mu.
-func (l *Log) loadDamageHints() {
+// loadDamageHints reads the file of hints at path, which is known to exist. It returns nil if it cannot.
+func loadDamageHints(d *Dir, path string) *damageHints {
 	var hints []damageHint
-	b, err := vfs.ReadFile(l.dir.fs, l.filePath(logdir.FileDamageHints))
+	b, err := vfs.ReadFile(d.fs, path)
 	if err == nil {
 		err = json.Unmarshal(b, &hints)
 	}
 	if err != nil {
-		l.dir.warn("ignoring an unreadable list of damaged offsets; the file can be deleted", "file", l.filePath(logdir.FileDamageHints),
-			"error", err)
-		return
+		d.warn("ignoring an unreadable list of damaged offsets; the file can be deleted", "file", path, "error", err)
+		return nil
 	}
-	l.damageHints = &damageHints{saved: hints, unverified: limitHints(slices.Clone(hints))}
+	return &damageHints{saved: hints, unverified: limitHints(slices.Clone(hints))}
+}
+
+// verify calls check for each unverified hint, and keeps those for which it returns false.
+func (x *damageHints) verify(check func(damageHint) bool) {
+	var failed []damageHint
+	for _, h := range x.unverified {
+		if !check(h) {
+			failed = append(failed, h)
+		}
+	}
+	x.unverified = failed
+}
+
+// save durably makes the file at path list the unverified hints and the holes. It returns false if the write
+// has failed, and must be repeated.
+func (x *damageHints) save(d *Dir, path string, holes []*HoleError) bool {
+	hints := slices.Clone(x.unverified)
+	for _, hole := range holes {
+		if h := (damageHint{hole.First, hole.Next}); !slices.Contains(x.unverified, h) {
+			hints = append(hints, h)
+		}
+	}
+	hints = limitHints(hints)
+	if slices.Equal(hints, x.saved) {
+		return true
+	}
+	err := writeDamageHints(d.fs, path, hints)
+	if err == nil {
+		x.saved = hints
+	} else if !x.writeFailed {
+		d.warn("cannot record which offsets are damaged; retrying", "file", path, "error", err)
+	}
+	x.writeFailed = err != nil
+	return err == nil
 }
 
 // limitHints shortens hints to maxDamageHints, and widens the last remaining hint to cover the removed ones.
@@ -66,14 +103,13 @@ func (l *Log) verifyDamageHints() {
 	if l.damageHints == nil {
 		return
 	}
-	var failed []damageHint
-	for _, h := range l.damageHints.unverified {
-		if err := errors.Join(l.ScrubRange(h.First, h.Next), l.syncHinted(h)); err != nil {
+	l.damageHints.verify(func(h damageHint) bool {
+		err := errors.Join(l.ScrubRange(h.First, h.Next), l.syncHinted(h))
+		if err != nil {
 			l.dir.warn("cannot verify offsets that were damaged before the restart", "firstOffset", h.First, "error", err)
-			failed = append(failed, h)
 		}
-	}
-	l.damageHints.unverified = failed
+		return err == nil
+	})
 	l.saveDamageHints()
 }
 
@@ -102,7 +138,7 @@ func (l *Log) saveDamageHints() {
 
 func (l *Log) saveDamageHintsLocked() {
 	holes := l.Holes()
-	if l.closed || l.damageHints == nil && len(holes) == 0 {
+	if l.life.isClosed() || l.damageHints == nil && len(holes) == 0 {
 		return
 	}
 	if l.damageHints == nil {
@@ -111,24 +147,7 @@ func (l *Log) saveDamageHintsLocked() {
 	if len(holes) > 0 {
 		l.queueForCheckpoint()
 	}
-	hints := slices.Clone(l.damageHints.unverified)
-	for _, hole := range holes {
-		if h := (damageHint{hole.First, hole.Next}); !slices.Contains(l.damageHints.unverified, h) {
-			hints = append(hints, h)
-		}
-	}
-	hints = limitHints(hints)
-	if slices.Equal(hints, l.damageHints.saved) {
-		return
-	}
-	err := writeDamageHints(l.dir.fs, l.filePath(logdir.FileDamageHints), hints)
-	if err == nil {
-		l.damageHints.saved = hints
-	} else if !l.damageHints.writeFailed {
-		l.dir.warn("cannot record which offsets are damaged; retrying", "file", l.filePath(logdir.FileDamageHints), "error", err)
-	}
-	l.damageHints.writeFailed = err != nil
-	if err != nil {
+	if !l.damageHints.save(l.dir, l.filePath(logdir.FileDamageHints), holes) {
 		l.queueForCheckpoint()
 	}
 }

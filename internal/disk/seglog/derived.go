@@ -2,10 +2,7 @@ package seglog
 
 import (
 	"errors"
-	"io/fs"
-	"os"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
@@ -29,7 +26,7 @@ func (l *Log) invalidateFrom(o batch.Offset) error {
 	if err := l.removeJournalMarker(); err != nil { // dropSnapshotsAfter syncs the folder.
 		return err
 	}
-	l.recoveryPoint.Store(min(l.recoveryPoint.Load(), int64(o)))
+	l.flushes.lowerRecoveryPoint(o)
 	if err := l.dir.lowerCheckpoints(l); err != nil {
 		return err
 	}
@@ -39,7 +36,8 @@ func (l *Log) invalidateFrom(o batch.Offset) error {
 // dropSnapshotsAfter durably removes the producer snapshots after offset o. The owner's next replay then
 // begins at or before o, and completes the transaction indexes from there. The caller holds mu.
 func (l *Log) dropSnapshotsAfter(o batch.Offset) error {
-	if err := l.dropSnapshots(func(x batch.Offset) bool { return x > o }); err != nil || !l.folder.exists {
+	err := l.dropSnapshots(func(x batch.Offset) bool { return x > o })
+	if err != nil || !l.folder.isOnDisk() {
 		return err
 	}
 	return l.dir.fs.SyncDir(l.Path())
@@ -50,20 +48,14 @@ func (l *Log) dropSnapshotsAfter(o batch.Offset) error {
 // wrote no records, or a deleted topic of the same name. They do no harm until the log grows again, since a
 // startup limits their offsets to the end of the log. The caller holds mu.
 func (l *Log) invalidateBeyondEnd(epoch batch.Epoch) error {
-	// The epoch file must be rewritten only if the batch's epoch is older than the file's newest. Recovery finds
-	// a newer epoch in the batches, and removes the entries that contradict it.
-	if epoch >= 0 && epoch < l.epochs.latestOnDisk {
-		l.epochs.truncateEnd(l.EndOffset())
-		if err := l.writeEpochs(l.epochs.encode()); err != nil {
-			return err
-		}
-		l.epochs.latestOnDisk = l.epochs.latest()
+	if err := l.epochs.correctFile(l.dir.fs, &l.folder, epoch, l.EndOffset()); err != nil {
+		return err
 	}
-	if l.checkpointsWithinEnd {
+	if l.end.checkpointsAreWithin() {
 		return nil
 	}
 	err := errors.Join(l.dir.lowerCheckpoints(l), l.dir.lowerHighWatermarks(l))
-	l.checkpointsWithinEnd = err == nil
+	l.end.setCheckpointsWithin(err == nil)
 	return err
 }
 
@@ -87,22 +79,4 @@ func (l *Log) SyncBeforeRemoval(o batch.Offset) error {
 		return err
 	}
 	return l.dir.raiseRecoveryPoint(l, o)
-}
-
-// syncFile makes a file of the log and its name durable, if it exists.
-func (l *Log) syncFile(name string) error {
-	f, err := l.dir.fs.OpenFile(l.filePath(name), os.O_RDWR, 0)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	} else if err != nil {
-		return err
-	}
-	if err := errors.Join(vfs.SyncFailure(f, f.Sync()), f.Close()); err != nil {
-		return err
-	}
-	err = l.dir.fs.SyncDir(l.Path())
-	if SyncNotAttempted(err) {
-		return err // The folder could not be opened.
-	}
-	return syncFailure(err)
 }

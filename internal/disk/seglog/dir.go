@@ -316,7 +316,7 @@ func (d *Dir) open(s Spec, future bool) (*Log, error) {
 	l := newLog(d, s, name)
 	l.isFuture.Store(future)
 	if found && compacted {
-		l.cleanedOffset.Store(int64(cleaned))
+		l.compaction.setCleaned(cleaned)
 	}
 	if found {
 		if err := l.openExistingWithStart(start, hasStart, recoveryPoint, hasRecoveryPoint); err != nil {
@@ -326,7 +326,7 @@ func (d *Dir) open(s Spec, future bool) (*Log, error) {
 		// Only the .deleted files, which are gone now, showed why the epochs begin before the first segment.
 		_ = l.SaveEpochStart() // A checkpoint repeats a failed write.
 	} else {
-		l.loaded.Store(true)
+		l.life.markLoaded()
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -348,14 +348,14 @@ func (d *Dir) open(s Spec, future bool) (*Log, error) {
 func (l *Log) openExistingWithStart(
 	start batch.Offset, hasStart bool, recoveryPoint batch.Offset, hasRecoveryPoint bool,
 ) error {
-	l.start.Store(int64(start))
+	l.start.initLocal(start)
 	if !hasStart && (l.Tiered() || l.spec.topicConfigUnknown) {
 		var err error
 		if start, err = l.assumedLogStart(); err != nil {
 			return err
 		}
 	}
-	l.leaderStart.Store(&start) // While a tiered log loads, it keeps the epochs from this offset on.
+	l.start.pinAt(start) // While a tiered log loads, it keeps the epochs from this offset on.
 	if err := l.openExisting(recoveryPoint, hasRecoveryPoint); err != nil {
 		return err
 	}
@@ -366,12 +366,7 @@ func (l *Log) openExistingWithStart(
 			return err
 		}
 	}
-	if start < l.LocalStart() && (hasStart || l.Tiered()) {
-		l.leaderStart.Store(&start)
-		l.durableStart.Store(int64(start))
-	} else {
-		l.leaderStart.Store(nil)
-	}
+	l.start.finishOpening(start, hasStart || l.Tiered())
 	return nil
 }
 
@@ -397,18 +392,18 @@ func (l *Log) openExisting(recoveryPoint batch.Offset, hasRecoveryPoint bool) er
 	s := l.active()
 	switch {
 	case s == nil:
-		l.end.Store(l.start.Load())
-		l.recoveryPoint.Store(l.start.Load())
-		l.loaded.Store(true)
+		l.end.publish(l.LocalStart())
+		l.flushes.restartAt(l.LocalStart())
+		l.life.markLoaded()
 		return l.dropSnapshots(func(o batch.Offset) bool { return o > l.EndOffset() })
 	case d.cleanShutdown && hasRecoveryPoint && recoveryPoint >= max(s.base, l.LocalStart()):
-		l.end.Store(int64(recoveryPoint))
-		l.recoveryPoint.Store(int64(recoveryPoint))
+		l.end.publish(recoveryPoint)
+		l.flushes.restartAt(recoveryPoint)
 		return nil
 	case d.cleanShutdown && hasRecoveryPoint:
-		l.recoveryPoint.Store(math.MaxInt64) // A clean shutdown has synced everything.
+		l.flushes.restartAt(allSynced)
 		err = l.ensureLoadedLocked()
-		l.recoveryPoint.Store(l.end.Load())
+		l.flushes.restartAt(l.EndOffset())
 		l.closeSegmentFiles()
 		return err
 	}
@@ -417,7 +412,7 @@ func (l *Log) openExisting(recoveryPoint batch.Offset, hasRecoveryPoint bool) er
 	if hasRecoveryPoint {
 		l.recovery.from = max(recoveryPoint, l.FirstSegmentBase())
 	}
-	l.recoveryPoint.Store(int64(l.recovery.from))
+	l.flushes.restartAt(l.recovery.from)
 	switch {
 	case d.MayHaveLostWrites() && !d.isOffline(l.topicPartition()):
 		l.recovery.mode = verifyUnsynced
@@ -427,7 +422,7 @@ func (l *Log) openExisting(recoveryPoint batch.Offset, hasRecoveryPoint bool) er
 		l.recovery.mode = verifyBatches
 	}
 	if err = l.ensureLoadedLocked(); err == nil && d.cleanShutdown {
-		l.recoveryPoint.Store(l.end.Load())
+		l.flushes.restartAt(l.EndOffset())
 	}
 	if err == nil && l.EndOffset() < recoveryPoint {
 		l.recordShortening()

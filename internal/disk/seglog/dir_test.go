@@ -210,7 +210,7 @@ func TestCleanOpenReadsLittle(t *testing.T) {
 	if n, err := l.ApplyRetention(0, l.EndOffset()); n != 0 || err != nil {
 		t.Fatal(n, err)
 	}
-	if l.EndOffset() != 150 || l.loaded.Load() {
+	if l.EndOffset() != 150 || l.life.isLoaded() {
 		t.Fatal("the log was loaded, or ends at the wrong offset")
 	}
 	for _, name := range c.opened {

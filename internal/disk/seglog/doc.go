@@ -90,7 +90,7 @@
 //  2. Log.mu guards the fields of the log and of its segments that appends and other changes use.
 //  3. segment.newest.mu guards the segment's largest timestamp.
 //  4. filecache.Slot and txnIndex.mu each guard one file of a segment. A segment swap holds them all.
-//  5. Log.renameMu keeps files from being opened while the folder is renamed.
+//  5. logFolder.renameMu keeps files from being opened while the folder is renamed.
 //  6. highWatermarkFile.mu guards the checkpoint of high watermarks.
 //  7. Dir.checkpointMu and then Dir.mu guard the other checkpoints and the set of logs. Their holder takes
 //     no lock of a log.

@@ -1,6 +1,7 @@
 package seglog
 
 import (
+	"math"
 	"slices"
 	"sort"
 	"sync"
@@ -17,16 +18,23 @@ const (
 	NoOffset batch.Offset = -1
 )
 
-// epochCache holds a log's leader epochs with their start offsets, both increasing. The slice is immutable,
-// so readers need no lock. The writer replaces it while it holds the log's mu, which also guards dirty,
-// latestOnDisk and lastEncoded.
+// epochCache holds a log's leader epochs with their start offsets, both increasing, and knows how far the
+// epoch file lags behind them.
+//
+// Invariant: no entry in the file has a later epoch than latestOnDisk, and older content never overwrites
+// newer content.
+//
+// Readers of the entries need no lock. Log.mu guards all changes, except that a write of the file holds
+// fileMu.
 type epochCache struct {
-	list  atomic.Pointer[[]EpochEntry]
-	dirty bool // The entries have changed since they were last encoded for a flush.
+	// list holds the entries. The slice is immutable, so each change replaces it.
+	list atomic.Pointer[[]EpochEntry]
+	// deferred holds the epochs that were assigned before the log was loaded. Loading applies them.
+	deferred []EpochEntry
 
-	startMoved atomic.Bool // truncateStart has changed the entries since the last SaveEpochStart.
-
-	latestOnDisk batch.Epoch // No entry in the file has a later epoch.
+	dirty        bool        // The entries have changed since they were last encoded for a flush.
+	startMoved   atomic.Bool // truncateStart has changed the entries since the last SaveEpochStart.
+	latestOnDisk batch.Epoch // It rises when entries are encoded, and falls when a correction is written.
 	lastEncoded  int         // the number of the latest epochFile
 
 	fileMu      sync.Mutex // held while the file is written, which a flush does without the log's mu
@@ -39,7 +47,7 @@ type epochFile struct {
 	content []byte
 }
 
-// encode returns the current entries as a new epochFile, for writeEpochs. It raises latestOnDisk at once,
+// encode returns the current entries as a new epochFile, for write. It raises latestOnDisk at once,
 // because the file may hold these entries from now on.
 func (c *epochCache) encode() *epochFile {
 	c.lastEncoded++
@@ -47,19 +55,79 @@ func (c *epochCache) encode() *epochFile {
 	return &epochFile{c.lastEncoded, logdir.EncodeEpochs(c.entries())}
 }
 
-// writeEpochs durably replaces the epoch file with f, unless newer content has already been written.
-func (l *Log) writeEpochs(f *epochFile) error {
-	c := &l.epochs
+// takeFile is encode for a caller that will write the file, or else call setDirty.
+func (c *epochCache) takeFile() *epochFile {
+	c.dirty = false
+	return c.encode()
+}
+
+// write durably replaces the epoch file with f, unless newer content has already been written.
+func (c *epochCache) write(fsys vfs.FS, folder *logFolder, f *epochFile) error {
 	c.fileMu.Lock()
 	defer c.fileMu.Unlock()
 	if f.number < c.lastWritten {
 		return nil
 	}
-	err := vfs.WriteFile(l.dir.fs, l.filePath(logdir.FileEpochs), f.content)
+	err := vfs.WriteFile(fsys, folder.file(logdir.FileEpochs), f.content)
 	if err == nil {
 		c.lastWritten = f.number
 	}
 	return err
+}
+
+// writeNow durably replaces the epoch file with the current entries.
+func (c *epochCache) writeNow(fsys vfs.FS, folder *logFolder) error {
+	return c.write(fsys, folder, c.encode())
+}
+
+// correctFile runs before a batch of the given epoch is appended at offset end. It rewrites the epoch file
+// only if that may name a later epoch. Recovery finds a newer epoch in the batches, and removes the entries
+// that contradict it.
+func (c *epochCache) correctFile(fsys vfs.FS, folder *logFolder, epoch batch.Epoch, end batch.Offset) error {
+	if epoch < 0 || epoch >= c.latestOnDisk {
+		return nil
+	}
+	c.truncateEnd(end)
+	if err := c.writeNow(fsys, folder); err != nil {
+		return err
+	}
+	c.latestOnDisk = c.latest()
+	return nil
+}
+
+// foundInFile records that the epoch file holds these entries.
+func (c *epochCache) foundInFile(es []EpochEntry) {
+	if len(es) > 0 {
+		c.latestOnDisk = es[len(es)-1].Epoch
+	}
+}
+
+// distrustFile records that the epoch file exists but was not read, so that the first append replaces it.
+func (c *epochCache) distrustFile() { c.latestOnDisk = math.MaxInt32 }
+
+// restore sets the entries to those of the epoch file, which therefore needs no write.
+func (c *epochCache) restore(es []EpochEntry) { c.list.Store(&es) }
+
+func (c *epochCache) isDirty() bool { return c.dirty }
+
+// setDirty says whether the next flush must write the file, after an attempt to write it.
+func (c *epochCache) setDirty(dirty bool) { c.dirty = dirty }
+
+// hasStartMoved reports whether truncateStart has changed the entries since the last takeStartMoved.
+func (c *epochCache) hasStartMoved() bool { return c.startMoved.Load() }
+
+func (c *epochCache) takeStartMoved() bool { return c.startMoved.Swap(false) }
+
+// assignAfterLoad is assign for a log that is not loaded yet. It takes effect with applyDeferred.
+func (c *epochCache) assignAfterLoad(e batch.Epoch, o batch.Offset) {
+	c.deferred = append(c.deferred, EpochEntry{Epoch: e, Start: o})
+}
+
+func (c *epochCache) applyDeferred() {
+	for _, e := range c.deferred {
+		c.assign(e.Epoch, e.Start)
+	}
+	c.deferred = nil
 }
 
 func (c *epochCache) entries() []EpochEntry {
@@ -161,4 +229,14 @@ func (c *epochCache) epochAt(o batch.Offset) batch.Epoch {
 		return NoEpoch
 	}
 	return es[n-1].Epoch
+}
+
+// startingIn returns the leader epochs, other than epoch 0, that start in the offsets [from, bound).
+func (c *epochCache) startingIn(from, bound batch.Offset) []EpochEntry {
+	all := c.entries()
+	if len(all) > 0 && all[0].Epoch == 0 { // Compaction keeps the first batch of every epoch except epoch 0.
+		all = all[1:]
+	}
+	all = all[sort.Search(len(all), func(i int) bool { return all[i].Start >= from }):]
+	return all[:sort.Search(len(all), func(i int) bool { return all[i].Start >= bound })]
 }

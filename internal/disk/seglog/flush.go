@@ -4,20 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math"
 	"path/filepath"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
-
-// flushState is what a log remembers about its flushes.
-type flushState struct {
-	target          batch.Offset // the end offset when the latest flush was planned
-	lastMs          int64        // when a flush last synced new batches
-	unsyncedSinceMs int64        // the last flush or, if that left nothing unsynced, the next append
-}
 
 // flushJob lists what one flush must sync. It is planned under the log's mu, and can run without it.
 type flushJob struct {
@@ -69,7 +61,7 @@ func SyncNotAttempted(err error) bool {
 
 // flushLocked is flush for a caller that holds flushMu. It also returns the job that it has run.
 func (l *Log) flushLocked(now int64, required bool) (flushJob, error) {
-	if !l.loaded.Load() {
+	if !l.life.isLoaded() {
 		return flushJob{}, nil
 	}
 	l.mu.Lock()
@@ -85,24 +77,14 @@ func (l *Log) flushLocked(now int64, required bool) (flushJob, error) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.syncErr != nil { // The kernel reports a failure only once, perhaps to a roll that synced meanwhile.
-		err = l.syncErr
+	if failure := l.life.failure(); failure != nil {
+		err = failure // The kernel reports a failure only once, perhaps to a roll that synced meanwhile.
 	}
 	l.finishFlush(now, &j, err)
 	if required && j.batchesDurable && vfs.IsTransient(err) && !errors.Is(err, ErrSync) {
 		return j, nil
 	}
 	return j, err
-}
-
-// flushDue reports whether flush.messages or flush.ms requires a flush. The caller holds mu.
-func (l *Log) flushDue(now int64) bool {
-	cfg := l.cfg.Load()
-	if cfg.FlushMessages < math.MaxInt64 && l.end.Load()-l.recoveryPoint.Load() >= cfg.FlushMessages {
-		return true
-	}
-	since := max(now-l.flushes.lastMs, l.flushes.lastMs-now) // The clock may have been set back.
-	return cfg.FlushMs < math.MaxInt64 && since >= cfg.FlushMs
 }
 
 // planFlush lists what is not durable yet, and clears the log's dirty flags. If closing is set, it includes
@@ -113,8 +95,8 @@ func (l *Log) planFlush(closing bool) (flushJob, error) {
 		return flushJob{}, err
 	}
 	j := flushJob{end: l.EndOffset()}
-	l.flushes.target = j.end
-	if !l.folder.exists {
+	l.flushes.begin(j.end)
+	if !l.folder.isOnDisk() {
 		return j, nil
 	}
 	if s := l.active(); s != nil {
@@ -123,10 +105,9 @@ func (l *Log) planFlush(closing bool) (flushJob, error) {
 		j.active = flushSegment{segment: s, size: s.size.Load()}
 	}
 	j.segs = l.dirtySegments(closing)
-	j.names, l.folder.unsynced = l.folder.unsynced, 0
-	if l.epochs.dirty && (closing || !l.dir.standalone) {
-		j.epochs = l.epochs.encode()
-		l.epochs.dirty = false
+	j.names = l.folder.takeUnsynced()
+	if l.epochs.isDirty() && (closing || !l.dir.standalone) {
+		j.epochs = l.epochs.takeFile()
 	}
 	return j, nil
 }
@@ -146,7 +127,8 @@ func (l *Log) dirtySegments(closing bool) (dirty []flushSegment) {
 
 // onlyEpochsDirty reports whether the epoch file is all that the log has to write. The caller holds mu.
 func (l *Log) onlyEpochsDirty() bool {
-	return l.epochs.dirty && l.folder.exists && l.folder.unsynced == 0 && len(l.dirtySegments(false)) == 0
+	folderSynced := l.folder.isOnDisk() && !l.folder.hasUnsynced()
+	return l.epochs.isDirty() && folderSynced && len(l.dirtySegments(false)) == 0
 }
 
 // runFlush syncs each segment's batches and indexes, writes the epoch file, and then syncs the folder and the
@@ -166,9 +148,9 @@ func (l *Log) runFlush(j *flushJob) error {
 		}
 	}
 	if j.epochs != nil && derivedErr == nil {
-		derivedErr = l.wrapErr("write leader epochs", l.writeEpochs(j.epochs))
+		derivedErr = l.wrapErr("write leader epochs", l.epochs.write(l.dir.fs, &l.folder, j.epochs))
 	}
-	if err := l.syncNames(j.names); err != nil {
+	if err := l.folder.syncNames(l.dir.fs, l.dir.path, j.names); err != nil {
 		return errors.Join(l.wrapErr("sync directory", err), derivedErr)
 	}
 	j.batchesDurable = true
@@ -179,19 +161,18 @@ func (l *Log) runFlush(j *flushJob) error {
 // caller holds mu.
 func (l *Log) finishFlush(now int64, j *flushJob, err error) {
 	if err != nil {
-		l.folder.unsynced |= j.names
-		l.epochs.dirty = l.epochs.dirty || j.epochs != nil
+		l.folder.markUnsynced(j.names)
+		if j.epochs != nil {
+			l.epochs.setDirty(true)
+		}
 		_ = l.failOnSyncError(err)
 		l.queueForCheckpoint()
 		return
 	}
-	if j.end > l.RecoveryPoint() { // As in Apache Kafka, a flush without new batches does not restart flush.ms.
-		l.flushes.lastMs, l.flushes.unsyncedSinceMs = now, now
-	}
 	for _, s := range j.segs {
 		s.syncedBytes = max(s.syncedBytes, s.size)
 	}
-	l.recoveryPoint.Store(max(l.recoveryPoint.Load(), int64(j.end)))
+	l.flushes.finish(now, j.end)
 }
 
 // Close flushes and closes the log, and leaves it in a state that the next startup can trust. The time index
@@ -202,7 +183,7 @@ func (l *Log) Close() error {
 	defer l.flushMu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed {
+	if l.life.isClosed() {
 		return nil
 	}
 	err := l.sealAndFlush()
@@ -211,7 +192,7 @@ func (l *Log) Close() error {
 }
 
 func (l *Log) sealAndFlush() error {
-	if !l.loaded.Load() || !l.folder.exists || l.active() == nil {
+	if !l.life.isLoaded() || !l.folder.isOnDisk() || l.active() == nil {
 		return nil
 	}
 	if err := l.prepareForChange(); err != nil {
@@ -232,7 +213,7 @@ func (l *Log) sealAndFlush() error {
 	if err == nil {
 		err = l.runFlush(&j)
 	}
-	l.finishFlush(l.flushes.lastMs, &j, err)
+	l.finishFlush(l.flushes.lastFlushMs(), &j, err)
 	if err != nil {
 		return err
 	}
@@ -241,7 +222,7 @@ func (l *Log) sealAndFlush() error {
 
 // markClosed makes the log refuse all changes, and closes its files. The caller holds mu.
 func (l *Log) markClosed() {
-	l.closed = true
+	l.life.close()
 	l.closeSegmentFiles()
 }
 
@@ -270,10 +251,10 @@ func (l *Log) renameAndClose(suffix string) error {
 	defer l.flushMu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed {
+	if l.life.isClosed() {
 		return fmt.Errorf("%s: %w", l, ErrClosed)
 	}
-	if removed, _ := isMissing(l.dir.fs, l.Path()); l.folder.exists && !removed {
+	if removed, _ := isMissing(l.dir.fs, l.Path()); l.folder.isOnDisk() && !removed {
 		to := filepath.Join(l.dir.path, logdir.UniqueFolderName(l.spec.Topic, l.spec.Partition, suffix))
 		// The rename can fail on a full disk, because the longer name may need another block of the directory.
 		err := l.RetryIfDiskFull(func() error { return l.renameFolder(to) })

@@ -14,8 +14,8 @@ import (
 
 // SaveGaps records for the next startup which offsets the log has lost; see logdir.FileGaps.
 func (l *Log) SaveGaps(gaps []logdir.Range) error {
-	l.renameMu.RLock()
-	defer l.renameMu.RUnlock()
+	l.folder.holdPath()
+	defer l.folder.releasePath()
 	return l.wrapErr("record the missing offsets", sidefile.SaveGaps(l.dir.fs, l.Path(), gaps))
 }
 
@@ -41,7 +41,7 @@ func (l *Log) DropMissingSegments(end batch.Offset, record func([]logdir.Range) 
 	defer l.flushMu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed || l.syncErr != nil || l.pendingChange != nil {
+	if !l.life.isOpen() || l.life.unfinishedChange() != nil {
 		return false, nil
 	}
 	gone, err := l.segmentsWithoutFiles()
@@ -129,7 +129,7 @@ func (l *Log) unlistSegments(gone []*segment) {
 	kept := slices.DeleteFunc(slices.Clone(l.segments()), isGone)
 	if kept[0].base > l.LocalStart() {
 		l.PinLeaderStart() // The other replicas must not take the loss for a deletion.
-		l.start.Store(int64(kept[0].base))
+		l.start.raiseLocal(kept[0].base)
 	}
 	if l.Loaded() {
 		l.dropDeletedEpochs()
@@ -146,7 +146,7 @@ func (l *Log) unlistSegments(gone []*segment) {
 // removeLeftovers removes the files that are left of unlisted segments, as opening the log would. It keeps a
 // log file that has returned meanwhile. The caller holds flushMu and mu.
 func (l *Log) removeLeftovers(gone []*segment) (failures error) {
-	l.folder.unsynced |= namesOfFiles
+	l.folder.markUnsynced(namesOfFiles)
 	for _, s := range gone {
 		s.closeFiles()
 		suffixes := []string{logdir.SuffixIndex, logdir.SuffixTimeIndex, logdir.SuffixTxnIndex}
@@ -159,7 +159,7 @@ func (l *Log) removeLeftovers(gone []*segment) (failures error) {
 			}
 		}
 	}
-	if m := l.journalMarker; m != nil && slices.Contains(gone, m.segment) {
+	if l.journal.marksAny(gone) {
 		failures = errors.Join(failures, l.removeJournalMarker())
 	}
 	return failures

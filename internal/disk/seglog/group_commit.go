@@ -94,7 +94,7 @@ func (g *groupCommit) init(d *Dir) {
 // SyncedEnd returns the offset before which all batches survive a power loss, in their segments or in the
 // journal.
 func (l *Log) SyncedEnd() batch.Offset {
-	if p := l.synced.Load(); p != nil {
+	if p := l.journal.syncPoint(); p != nil {
 		return max(p.end, l.RecoveryPoint())
 	}
 	return l.RecoveryPoint()
@@ -114,7 +114,7 @@ func (l *Log) RequestSync() {
 // under way. It takes several syncs in a row, so a caller may prefer not to wait. After a failed attempt it
 // returns false, and leaves the error to AwaitSync.
 func (l *Log) RequestFirstSync() bool {
-	if l.synced.Load() != nil {
+	if l.journal.syncPoint() != nil {
 		return false
 	}
 	g := &l.dir.commits
@@ -213,7 +213,7 @@ func (g *groupCommit) commitQueued() {
 func (g *groupCommit) stage(l *Log) bool {
 	// An append publishes the segment's size before the log's end. So if the segment is still the active one
 	// after the end was read, its size covers that end.
-	from, end := l.synced.Load(), l.EndOffset()
+	from, end := l.journal.syncPoint(), l.EndOffset()
 	if g.writer == nil || from == nil || from.marker == nil || from.marker.segment != l.active() {
 		return false
 	}
@@ -269,7 +269,7 @@ func (g *groupCommit) commitStaged() {
 			continue
 		}
 		g.inCurrentFile[s.log] = true
-		s.log.synced.CompareAndSwap(s.from, s.to)
+		s.log.journal.advance(s.from, s.to)
 		g.finish(s.log, nil)
 	}
 	clear(g.staged)

@@ -27,9 +27,13 @@ func (e *HoleError) ResumeOffset() batch.Offset { return e.Next }
 // Unwrap returns ErrCorrupt.
 func (e *HoleError) Unwrap() error { return ErrCorrupt }
 
-// holeSet holds the known holes of a log. Readers need no lock, and changes hold Log.mu.
+// holeSet holds the known holes of a log.
+//
+// Invariant: the holes are sorted by offset and do not overlap. A published list is never changed.
+//
+// Readers need no lock, and changes hold Log.mu.
 type holeSet struct {
-	list    atomic.Pointer[[]*HoleError] // sorted by offset
+	list    atomic.Pointer[[]*HoleError] // replaced when a hole is found, repaired or removed
 	lastEnd atomic.Int64                 // the highest HoleError.Next since the log was opened
 	// changes counts how often a hole was found or its repair began. A running compaction fails with ErrChanged
 	// if this count changes. Log.mu guards it.
@@ -72,6 +76,15 @@ func (x *holeSet) add(h *HoleError) bool {
 	return true
 }
 
+// beginRepair records that the bytes of a hole are about to change.
+func (x *holeSet) beginRepair() { x.changes++ }
+
+// changeCount returns how often a hole was found or its repair began. The caller holds Log.mu.
+func (x *holeSet) changeCount() int { return x.changes }
+
+// highestEnd returns the highest end of any hole since the log was opened, or 0.
+func (x *holeSet) highestEnd() batch.Offset { return batch.Offset(x.lastEnd.Load()) }
+
 // remove forgets the holes that drop selects.
 func (x *holeSet) remove(drop func(*HoleError) bool) { x.list.Store(new(x.without(drop))) }
 
@@ -94,4 +107,4 @@ func (l *Log) HoleAt(o batch.Offset) *HoleError {
 
 // WasDamagedAfter reports whether any hole that was found since the log was opened ends after offset o, even
 // if it has been repaired.
-func (l *Log) WasDamagedAfter(o batch.Offset) bool { return batch.Offset(l.holes.lastEnd.Load()) > o }
+func (l *Log) WasDamagedAfter(o batch.Offset) bool { return l.holes.highestEnd() > o }

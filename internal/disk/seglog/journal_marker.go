@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"io/fs"
+	"slices"
+	"sync/atomic"
 
 	"github.com/kalda/kalda/internal/disk/journal/replay"
 	"github.com/kalda/kalda/internal/disk/vfs"
@@ -42,6 +44,77 @@ func (m *journalMarker) exists() bool {
 	return err == nil
 }
 
+// journalLink is how far a log's group commits have come, and which of its segments the journal may extend.
+//
+// Invariant: if point names a marker, then that is the field marker, and its creation was synced. So point
+// loses its marker before the marker's file is removed.
+//
+// Log.mu guards marker and all changes of point, except for advance. Readers of point need no lock.
+type journalLink struct {
+	// point is the result of the latest group commit, or nil before the first. A truncation lowers it.
+	point atomic.Pointer[syncPoint]
+	// marker is the marker that the folder may contain, or nil. It is set before its file is created, and
+	// cleared after the file is removed.
+	marker *journalMarker
+}
+
+// syncPoint returns the result of the latest group commit, or nil.
+func (j *journalLink) syncPoint() *syncPoint { return j.point.Load() }
+
+// flushed publishes the result of a group commit that was a flush.
+func (j *journalLink) flushed(p *syncPoint) { j.point.Store(p) }
+
+// advance publishes the result of a journal entry, unless the syncPoint has been replaced since it was from.
+func (j *journalLink) advance(from, to *syncPoint) { j.point.CompareAndSwap(from, to) }
+
+// stop makes the log's next sync a flush, and lowers its syncPoint to at most end. A journal entry that is
+// being written meanwhile will not advance the syncPoint.
+func (j *journalLink) stop(end batch.Offset) {
+	if p := j.point.Load(); p != nil {
+		j.point.Store(&syncPoint{end: min(p.end, end)})
+	}
+}
+
+// marksAny reports whether one of the segments may have a marker.
+func (j *journalLink) marksAny(segs []*segment) bool {
+	return j.marker != nil && slices.Contains(segs, j.marker.segment)
+}
+
+// createMarker durably creates a marker for segment s. The caller has removed any earlier marker.
+func (j *journalLink) createMarker(fsys vfs.FS, folder *logFolder, s *segment) (*journalMarker, error) {
+	var token [8]byte
+	_, _ = rand.Read(token[:]) // never fails
+	j.marker = &journalMarker{segment: s, token: binary.BigEndian.Uint64(token[:])}
+	if err := vfs.WriteInPlace(fsys, folder.file(j.marker.name()), nil, false); err != nil {
+		return nil, err
+	}
+	if err := fsys.SyncDir(folder.path()); err != nil {
+		return nil, err
+	}
+	return j.marker, nil
+}
+
+// removeMarker syncs the segment that has a marker, if any, and then removes the marker. end is the end of
+// the log. It does not sync the folder: a marker that returns after a power loss is harmless until its
+// segment is truncated or replaced.
+func (j *journalLink) removeMarker(fsys vfs.FS, folder *logFolder, end batch.Offset) error {
+	m := j.marker
+	if m == nil {
+		return nil
+	}
+	j.stop(end)
+	if s := m.segment; s.syncedBytes < s.size.Load() && !s.removed.Load() {
+		if err := s.syncBatches(); err != nil {
+			return err
+		}
+	}
+	if err := fsys.Remove(folder.file(m.name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	j.marker = nil
+	return nil
+}
+
 // flushAndMark flushes the log for groupCommit, and gives its active segment a marker, so that later appends
 // can use the journal. If the batches cannot be synced, the log refuses all later changes and flushes.
 func (l *Log) flushAndMark() error {
@@ -65,14 +138,14 @@ func (l *Log) flushAndMark() error {
 			err = nil // The next sync is a flush too.
 		}
 	}
-	l.synced.Store(point)
+	l.journal.flushed(point)
 	return l.wrapErr("create the file that links the active segment to the log directory's journal", err)
 }
 
 // markSegment returns the durable marker of a segment, which it creates if necessary. The caller holds
 // flushMu and mu.
 func (l *Log) markSegment(s *segment) (*journalMarker, error) {
-	if p := l.synced.Load(); p != nil && p.marker != nil && p.marker.segment == s {
+	if p := l.journal.syncPoint(); p != nil && p.marker != nil && p.marker.segment == s {
 		if p.marker.exists() {
 			return p.marker, nil
 		}
@@ -82,45 +155,13 @@ func (l *Log) markSegment(s *segment) (*journalMarker, error) {
 	if err := l.removeJournalMarker(); err != nil {
 		return nil, err
 	}
-	var token [8]byte
-	_, _ = rand.Read(token[:]) // never fails
-	l.journalMarker = &journalMarker{segment: s, token: binary.BigEndian.Uint64(token[:])}
-	if err := vfs.WriteInPlace(l.dir.fs, l.filePath(l.journalMarker.name()), nil, false); err != nil {
-		return nil, err
-	}
-	if err := l.dir.fs.SyncDir(l.Path()); err != nil {
-		return nil, err
-	}
-	return l.journalMarker, nil
+	return l.journal.createMarker(l.dir.fs, &l.folder, s)
 }
 
-// removeJournalMarker syncs the segment that has a marker, if any, and then removes the marker. It does not
-// sync the folder: a marker that returns after a power loss is harmless until its segment is truncated or
-// replaced. The caller holds mu.
+// removeJournalMarker removes the log's marker, if any, and stops the log if the sync before that fails. The
+// caller holds mu.
 func (l *Log) removeJournalMarker() error {
-	m := l.journalMarker
-	if m == nil {
-		return nil
-	}
-	l.stopJournaling(l.EndOffset())
-	if s := m.segment; s.syncedBytes < s.size.Load() && !s.removed.Load() {
-		if err := s.syncBatches(); err != nil {
-			return l.failOnSyncError(err)
-		}
-	}
-	if err := l.dir.fs.Remove(l.filePath(m.name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	l.journalMarker = nil
-	return nil
-}
-
-// stopJournaling makes the log's next sync a flush, and lowers its syncPoint to at most end. A journal entry
-// that is being written meanwhile will not advance the syncPoint. The caller holds mu.
-func (l *Log) stopJournaling(end batch.Offset) {
-	if p := l.synced.Load(); p != nil {
-		l.synced.Store(&syncPoint{end: min(p.end, end)})
-	}
+	return l.failOnSyncError(l.journal.removeMarker(l.dir.fs, &l.folder, l.EndOffset()))
 }
 
 // replayJournal applies the journal that an unclean shutdown has left, before any log is opened.

@@ -28,10 +28,9 @@ func (l *Log) listFolder() error {
 			names = append(names, e.Name())
 		}
 	}
-	l.folder.exists = true
-	l.mayHaveSwitchMarker.Store(slices.Contains(names, logdir.FileSwitchMarker))
+	l.folder.found(names)
 	if slices.Contains(names, logdir.FileDamageHints) {
-		l.loadDamageHints()
+		l.damageHints = loadDamageHints(l.dir, l.filePath(logdir.FileDamageHints))
 	}
 	if slices.ContainsFunc(names, isTemporaryFile) {
 		if names, err = l.cleanUpTemporaryFiles(names); err != nil {
@@ -43,13 +42,13 @@ func (l *Log) listFolder() error {
 		return err
 	}
 	l.segs.Store(&segs)
-	l.folder.hasResetMarker = slices.Contains(names, logdir.FileResetMarker)
-	if len(segs) == 0 && slices.Contains(names, logdir.FileEpochs) {
-		// The epoch file of a log without segments is not loaded. This value makes the first append replace it.
-		l.epochs.latestOnDisk = math.MaxInt32
+	if slices.Contains(names, logdir.FileResetMarker) {
+		l.folder.noteResetMarker()
 	}
-	l.start.Store(int64(max(l.LocalStart(), l.FirstSegmentBase())))
-	l.durableStart.Store(l.start.Load())
+	if len(segs) == 0 && slices.Contains(names, logdir.FileEpochs) {
+		l.epochs.distrustFile() // The epoch file of a log without segments is not loaded.
+	}
+	l.start.foundSegments(l.FirstSegmentBase())
 	return nil
 }
 
@@ -85,7 +84,7 @@ func (l *Log) segmentsFromNames(names []string) ([]*segment, error) {
 		orphan := i < 0 || segs[i].base != base
 		switch {
 		case suffix == logdir.SuffixSnapshot:
-			l.snapshots.offsets = append(l.snapshots.offsets, base)
+			l.snapshots.add(base)
 		case suffix != logdir.SuffixIndex && suffix != logdir.SuffixTimeIndex && suffix != logdir.SuffixTxnIndex:
 		case orphan:
 			if err := l.dir.fs.Remove(l.filePath(name)); err != nil {
@@ -103,34 +102,31 @@ func (l *Log) segmentsFromNames(names []string) ([]*segment, error) {
 }
 
 // Loaded reports whether the log's files have been read, without which it cannot be used.
-func (l *Log) Loaded() bool { return l.loaded.Load() }
+func (l *Log) Loaded() bool { return l.life.isLoaded() }
 
 // ensureLoaded loads the log if that has not happened yet. The caller must not hold mu.
 func (l *Log) ensureLoaded() error {
-	if l.loaded.Load() {
+	if l.life.isLoaded() {
 		return nil
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed {
+	if l.life.isClosed() {
 		return fmt.Errorf("%s: %w", l, ErrClosed)
 	}
 	return l.ensureLoadedLocked()
 }
 
 func (l *Log) ensureLoadedLocked() error {
-	if l.loaded.Load() {
+	if l.life.isLoaded() {
 		return nil
 	}
 	if err := l.load(); err != nil {
 		return l.wrapErr("load", err)
 	}
-	for _, e := range l.pendingEpochs {
-		l.epochs.assign(e.Epoch, e.Start)
-	}
-	l.pendingEpochs = nil
+	l.epochs.applyDeferred()
 	l.recovery = recovery{}
-	l.loaded.Store(true)
+	l.life.markLoaded()
 	l.queueForCheckpoint()
 	l.saveDamageHintsLocked()
 	return nil
@@ -179,13 +175,11 @@ func (l *Log) load() error {
 		l.dir.warn("the log does not end at the offset that the clean shutdown recorded", "log", l.String(),
 			"end", end, "recordedEnd", claimed)
 	}
-	l.end.Store(int64(end))
-	if l.RecoveryPoint() > end {
-		l.recoveryPoint.Store(int64(end))
-	}
+	l.end.publish(end)
+	l.flushes.lowerRecoveryPoint(end)
 	// A cleaned offset after the end cannot describe these segments, so nothing is known to be compacted.
 	if l.CleanedOffset() > end {
-		l.cleanedOffset.Store(int64(l.LocalStart()))
+		l.compaction.setCleaned(l.LocalStart())
 	}
 	if err := l.reconcileDerivedFiles(); err != nil {
 		return err
@@ -256,14 +250,13 @@ func (l *Log) discardUnusableTxnIndexes() error {
 func (l *Log) loadEpochs() error {
 	b, err := vfs.ReadFile(l.dir.fs, l.filePath(logdir.FileEpochs))
 	if errors.Is(err, syscall.EIO) && !l.Tiered() && !l.spec.topicConfigUnknown { // The batches have all epochs.
-		b, l.epochs.latestOnDisk = nil, math.MaxInt32 // The first append replaces the file.
+		b = nil
+		l.epochs.distrustFile()
 	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	es, err := logdir.DecodeEpochs(b)
-	if len(es) > 0 {
-		l.epochs.latestOnDisk = es[len(es)-1].Epoch
-	}
+	l.epochs.foundInFile(es)
 	if l.dir.standalone {
 		return nil
 	}
@@ -271,7 +264,7 @@ func (l *Log) loadEpochs() error {
 		l.dir.warn("the leader epoch file is corrupt: rebuilding it from the batches", "file", l.filePath(logdir.FileEpochs),
 			"error", err)
 	}
-	l.epochs.list.Store(&es)
+	l.epochs.restore(es)
 	if len(es) == 0 && l.RecoveryPoint() > l.LocalStart() {
 		return l.rebuildSyncedEpochs()
 	}

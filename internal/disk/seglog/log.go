@@ -64,82 +64,49 @@ type Spec struct {
 
 // Log is one partition's log. A log can be open but not yet loaded: it is loaded once ensureLoaded has read
 // its files. A loaded log accepts changes until it is closed or a sync fails. See prepareForChange.
+//
+// Its state is held by parts, each of which says what guards it and what it keeps true. The log's own methods
+// take the locks, and order the changes that involve several parts.
 type Log struct {
 	dir  *Dir
 	spec Spec
-	path atomic.Pointer[string]
-	cfg  atomic.Pointer[Config]
+	cfg  atomic.Pointer[Config] // replaced by SetConfig
 
-	// Readers use the fields of this group without a lock.
-	segs          atomic.Pointer[[]*segment] // sorted by base offset; empty before the first append
-	start, end    atomic.Int64               // LocalStart and EndOffset
-	durableStart  atomic.Int64               // the LeaderStart that the log would have after a crash
-	recoveryPoint atomic.Int64               // Every batch before this offset is durable.
-	cleanedOffset atomic.Int64               // The log is compacted up to this offset; -1 if it never was.
+	// The batches.
+	segs       atomic.Pointer[[]*segment] // sorted by base offset; each change publishes a new list
+	start      logStart                   // the first readable offset, and the leader's start
+	end        logEnd                     // the next offset, and what may lie beyond it on disk
+	compaction compactionState            // the cleaned offset, and the rewrite under way
+	holes      holeSet                    // the damage that is known
 
-	leaderStart         atomic.Pointer[batch.Offset] // the value of LeaderStart, or nil if that equals start
-	isFuture            atomic.Bool                  // The log is the target of an unfinished Move.
-	mayHaveSwitchMarker atomic.Bool                  // The folder may contain logdir.FileSwitchMarker.
-	epochs              epochCache
-	loaded              atomic.Bool               // The files have been read; see ensureLoaded.
-	activeRewrite       atomic.Pointer[Rewriting] // at most one, because rewrites share file names
-	holes               holeSet
-	emptyEnd            atomic.Int64 // the end of the last empty batch that was appended since the load
-	truncations         atomic.Int64 // how often the end was lowered or reset
+	// The files that are derived from the batches.
+	epochs      epochCache        // the leader epochs and their file
+	snapshots   producerSnapshots // the snapshot files
+	damageHints *damageHints      // the file that lists the holes; nil until the log has had one
 
-	queued      atomic.Bool               // The log is in its directory's checkpointQueue.
-	synced      atomic.Pointer[syncPoint] // nil before the first group commit
-	syncRequest syncRequest               // guarded by groupCommit.mu
+	// What is durable.
+	folder      logFolder   // the path, the marker files and the unsynced names
+	flushes     flushState  // the recovery point, and the times of flushes
+	journal     journalLink // how far group commits have come
+	syncRequest syncRequest // the latest request for a group commit; groupCommit owns and guards it
 
-	deletionUnsynced atomic.Bool // Deleted segments could return after a power loss.
+	life     lifecycle   // whether the log is loaded, and may change
+	isFuture atomic.Bool // The log is the unfinished target of a Move or a Replacement.
+	queued   atomic.Bool // The log is in its directory's checkpointQueue, until a checkpoint takes it out.
 
 	// flushMu is held for a whole flush, and by operations that must not overlap one. It is taken before mu.
 	flushMu sync.Mutex
-	// renameMu is locked while the folder is renamed, and read-locked while a reader opens a file in it. It is
-	// taken after mu.
-	renameMu sync.RWMutex
+	// mu is held for every change to the log.
+	mu sync.Mutex
 
-	// mu guards all fields below.
-	mu      sync.Mutex
-	folder  folderState
-	flushes flushState
-
-	recovery      recovery     // what load has to verify
-	pendingEpochs []EpochEntry // from AssignEpoch calls before the log was loaded
-	damageHints   *damageHints // nil until the log has had a hole
-	snapshots     producerSnapshots
-	journalMarker *journalMarker // the marker that the folder may contain, or nil
-	// checkpointsWithinEnd is set if no checkpoint on disk names an offset after the end of the log. See
-	// invalidateBeyondEnd.
-	checkpointsWithinEnd bool
-
-	hasPartialWrite bool // A failed write may have left bytes after the end of the active segment.
-	closed          bool
-	syncErr         error        // the failed sync that has stopped the log, or nil
-	pendingChange   func() error // the file operations of a change that failed halfway; see completeOnDisk
+	recovery recovery // what load has to verify
 }
-
-// folderState is what a log knows about its folder.
-type folderState struct {
-	exists         bool
-	hasResetMarker bool // The next new segment removes that marker file.
-	unsynced       unsyncedNames
-}
-
-// unsyncedNames is a set of the directory entries that the next flush must sync.
-type unsyncedNames uint8
-
-const (
-	namesOfFiles unsyncedNames = 1 << iota // Files in the folder were created, renamed or removed.
-	nameOfFolder                           // The folder was created.
-)
 
 func newLog(d *Dir, s Spec, name string) *Log {
 	l := &Log{dir: d, spec: s, flushes: flushState{lastMs: d.now()}}
-	path := filepath.Join(d.path, name)
-	l.path.Store(&path)
+	l.folder.setPath(filepath.Join(d.path, name))
 	l.cfg.Store(&l.spec.Config)
-	l.cleanedOffset.Store(-1)
+	l.compaction.setCleaned(NoOffset)
 	l.queued.Store(true) // Dir.open pushes it, so that no checkpoint visits a log that may yet fail to open.
 	l.segs.Store(new([]*segment))
 	return l
@@ -152,20 +119,14 @@ func (l *Log) topicPartition() TopicPartition {
 }
 
 // Path returns the path of the log's folder.
-func (l *Log) Path() string { return *l.path.Load() }
+func (l *Log) Path() string { return l.folder.path() }
 
 // renameFolder renames the log's folder. Readers that need to open a file wait until the new path is set.
 func (l *Log) renameFolder(to string) error {
-	l.renameMu.Lock()
-	defer l.renameMu.Unlock()
-	if err := l.dir.fs.Rename(l.Path(), to); err != nil {
-		return l.wrapErr("rename directory", err)
-	}
-	l.path.Store(&to)
-	return nil
+	return l.wrapErr("rename directory", l.folder.rename(l.dir.fs, to))
 }
 
-func (l *Log) filePath(name string) string { return filepath.Join(*l.path.Load(), name) }
+func (l *Log) filePath(name string) string { return l.folder.file(name) }
 
 // SetConfig changes the configuration from the next append on.
 func (l *Log) SetConfig(c Config) {
@@ -179,7 +140,7 @@ func (l *Log) SetConfig(c Config) {
 func (l *Log) Config() Config { return *l.cfg.Load() }
 
 // LocalStart returns the first offset that can be read.
-func (l *Log) LocalStart() batch.Offset { return batch.Offset(l.start.Load()) }
+func (l *Log) LocalStart() batch.Offset { return l.start.localOffset() }
 
 // FirstSegmentBase returns the offset from which batches are on disk. It is at most LocalStart.
 func (l *Log) FirstSegmentBase() batch.Offset {
@@ -190,10 +151,10 @@ func (l *Log) FirstSegmentBase() batch.Offset {
 }
 
 // EndOffset returns the offset that the next record gets.
-func (l *Log) EndOffset() batch.Offset { return batch.Offset(l.end.Load()) }
+func (l *Log) EndOffset() batch.Offset { return l.end.offset() }
 
 // RecoveryPoint returns the offset before which all batches are durable.
-func (l *Log) RecoveryPoint() batch.Offset { return batch.Offset(l.recoveryPoint.Load()) }
+func (l *Log) RecoveryPoint() batch.Offset { return l.flushes.recoveryPoint() }
 
 func (l *Log) segments() []*segment { return *l.segs.Load() }
 
@@ -220,23 +181,26 @@ func (l *Log) prepareForChange() error {
 // prepareForFlush refuses a log that is closed or has had a failed sync, loads the log, and completes an
 // earlier change that failed halfway. The caller holds mu.
 func (l *Log) prepareForFlush() error {
-	if l.closed {
+	if l.life.isClosed() {
 		return fmt.Errorf("%s: %w", l, ErrClosed)
 	}
-	if l.syncErr != nil {
-		return l.syncErr
-	}
-	if err := l.ensureLoadedLocked(); err != nil || l.pendingChange == nil {
+	if err := l.life.failure(); err != nil {
 		return err
 	}
-	return l.wrapErr("complete an earlier change that failed", l.completeOnDisk(l.pendingChange))
+	if err := l.ensureLoadedLocked(); err != nil {
+		return err
+	}
+	if change := l.life.unfinishedChange(); change != nil {
+		return l.wrapErr("complete an earlier change that failed", l.completeOnDisk(change))
+	}
+	return nil
 }
 
 // failOnSyncError returns err. If err wraps ErrSync, the log refuses all later changes and flushes. The
 // caller holds mu.
 func (l *Log) failOnSyncError(err error) error {
 	if errors.Is(err, ErrSync) {
-		l.syncErr = err
+		l.life.fail(err)
 		l.dir.MarkFailed()
 	}
 	return err
@@ -269,8 +233,8 @@ func (l *Log) SegmentCount() int { return len(l.segments()) }
 func (l *Log) AssignEpoch(e batch.Epoch, o batch.Offset) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.loaded.Load() {
-		l.pendingEpochs = append(l.pendingEpochs, EpochEntry{Epoch: e, Start: o})
+	if !l.life.isLoaded() {
+		l.epochs.assignAfterLoad(e, o)
 		return
 	}
 	l.epochs.assign(e, o)
@@ -323,19 +287,14 @@ func (l *Log) SetStart(o batch.Offset) error {
 	if o > l.EndOffset() {
 		return fmt.Errorf("%s: start offset %d is after the end offset %d: %w", l, o, l.EndOffset(), ErrOffsetOutOfRange)
 	}
-	if o >= l.LocalStart() {
-		l.start.Store(int64(o))
-		l.leaderStart.Store(nil)
-	} else if o > l.LeaderStart() {
-		l.leaderStart.Store(&o)
-	}
+	l.start.raise(o)
 	l.dropDeletedEpochs()
 	return nil
 }
 
 // StartSaved reports whether LeaderStart is durable, so that SaveStart has nothing to do.
 func (l *Log) StartSaved() bool {
-	return l.durableStart.Load() == int64(l.LeaderStart()) && !l.epochStartUnsaved()
+	return l.start.isDurable() && !l.epochStartUnsaved()
 }
 
 // SaveStart makes the start offset durable. The same write also saves the start offsets of all other logs in
@@ -344,7 +303,7 @@ func (l *Log) SaveStart() error {
 	if err := l.SaveEpochStart(); err != nil {
 		return err
 	}
-	if l.durableStart.Load() == int64(l.LeaderStart()) {
+	if l.start.isDurable() {
 		return nil
 	}
 	if err := l.CreateOnDisk(); err != nil {

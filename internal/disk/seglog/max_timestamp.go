@@ -161,7 +161,7 @@ func (s *segment) retentionTimeWithoutFile() (int64, error) {
 			return max(newest, modified), err
 		}
 	}
-	return max(newest, s.log.active().activatedMs, s.log.flushes.lastMs), nil
+	return max(newest, s.log.active().activatedMs, s.log.flushes.lastFlushMs()), nil
 }
 
 func (s *segment) modTimeMs() (int64, error) {

@@ -42,7 +42,8 @@ type Move struct {
 // StartMove starts or resumes moving a log from another directory to this one.
 func (d *Dir) StartMove(from *Log) (*Move, error) {
 	// A startup would report a future log without its source's folder as lost data.
-	if err := errors.Join(from.CreateOnDisk(), from.syncNames(nameOfFolder)); err != nil {
+	err := errors.Join(from.CreateOnDisk(), from.folder.syncNames(from.dir.fs, from.dir.path, nameOfFolder))
+	if err != nil {
 		return nil, err
 	}
 	m := &Move{source: from}

@@ -43,7 +43,7 @@ func (m *Move) readSourceState() (sourceState, error) {
 	}
 	return sourceState{
 		segs: l.segments(), activeSize: l.active().size.Load(), start: l.LocalStart(), end: l.EndOffset(),
-		leaderStart: l.leaderStart.Load(), epochs: l.epochs.entries(),
+		leaderStart: l.start.pinnedOffset(), epochs: l.epochs.entries(),
 	}, nil
 }
 
@@ -79,7 +79,7 @@ func (m *Move) copyChunk(now int64, limit int) (int, error) {
 		return 0, err
 	}
 	if len(m.buf) == 0 { // The copy has all batches, but the source may end in a gap after them.
-		m.target.end.Store(int64(src.end))
+		m.target.end.publish(src.end)
 	}
 	m.copyOffsetsAndEpochs(&src)
 	return len(m.buf), m.copyAborted(origin, m.target.active())
@@ -207,7 +207,7 @@ func (m *Move) startSegment(now int64, s *segment) error {
 	if err := l.sealAndAddSegment(now, s.base); err != nil {
 		return err
 	}
-	l.end.Store(int64(s.base))
+	l.end.publish(s.base)
 	m.origins[s.base] = s
 	return nil
 }
@@ -271,11 +271,8 @@ func (m *Move) copyOffsetsAndEpochs(src *sourceState) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	end := l.EndOffset()
-	if src.leaderStart == nil || *src.leaderStart <= end {
-		l.leaderStart.Store(src.leaderStart)
-	}
-	l.start.Store(int64(min(src.start, end)))
-	l.cleanedOffset.Store(int64(min(m.source.CleanedOffset(), end)))
+	l.start.follow(src.start, src.leaderStart, end)
+	l.compaction.setCleaned(min(m.source.CleanedOffset(), end))
 	epochs := slices.DeleteFunc(slices.Clone(src.epochs), func(e EpochEntry) bool { return e.Start > end })
 	if !slices.Equal(epochs, l.epochs.entries()) {
 		l.epochs.set(epochs)

@@ -160,7 +160,7 @@ func TestSourceIsVerifiedBeforeItsFutureLogIsDiscarded(t *testing.T) {
 	for _, damaged := range []bool{false, true} {
 		disk := vfs.NewMem()
 		r := newMove(t, disk)
-		r.log.cleanedOffset.Store(0) // A compacted log is copied again after a restart.
+		r.log.compaction.setCleaned(0) // A compacted log is copied again after a restart.
 		r.catchUp(t)
 		noErrors(t, r.from.Close(1), r.to.Close(1))
 		if damaged {

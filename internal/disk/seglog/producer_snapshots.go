@@ -11,11 +11,67 @@ import (
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
-// producerSnapshots is the state of a log's snapshot files. The log's mu guards offsets and unsynced.
+// producerSnapshots lists a log's snapshot files, and those of them that must still be synced.
+//
+// Invariant: offsets ascends, and an offset stays listed until its file is gone. Whatever invalidates a
+// snapshot can therefore find its file.
+//
+// Log.mu guards offsets and unsynced.
 type producerSnapshots struct {
-	offsets  []batch.Offset // the snapshots on disk, in ascending order
-	unsynced []batch.Offset // those that syncSnapshots is to sync
-	syncMu   sync.Mutex     // held by syncSnapshots; taken before the log's mu
+	offsets  []batch.Offset // the snapshots on disk
+	unsynced []batch.Offset // those that Log.syncSnapshots is to sync, in the order in which they were marked
+	syncMu   sync.Mutex     // held by Log.syncSnapshots; taken before Log.mu
+}
+
+// snapshotName returns the name of the file with the producer snapshot at offset o.
+func snapshotName(o batch.Offset) string { return logdir.SegmentName(o) + logdir.SuffixSnapshot }
+
+func (x *producerSnapshots) has(o batch.Offset) bool { return slices.Contains(x.offsets, o) }
+
+// all returns a copy of the offsets.
+func (x *producerSnapshots) all() []batch.Offset { return slices.Clone(x.offsets) }
+
+// before returns a copy of the offsets before o.
+func (x *producerSnapshots) before(o batch.Offset) []batch.Offset {
+	n, _ := slices.BinarySearch(x.offsets, o)
+	return slices.Clone(x.offsets[:n])
+}
+
+// add lists a snapshot whose file exists.
+func (x *producerSnapshots) add(o batch.Offset) {
+	i, _ := slices.BinarySearch(x.offsets, o)
+	x.offsets = slices.Insert(x.offsets, i, o)
+}
+
+// forget unlists a snapshot whose file is gone.
+func (x *producerSnapshots) forget(o batch.Offset) {
+	x.offsets = slices.DeleteFunc(x.offsets, func(listed batch.Offset) bool { return listed == o })
+}
+
+// removeIf calls remove for each snapshot that drop selects, and unlists it. It stops at the first error.
+func (x *producerSnapshots) removeIf(drop func(batch.Offset) bool, remove func(batch.Offset) error) error {
+	kept := x.offsets[:0]
+	var err error
+	for _, o := range x.offsets {
+		if err == nil && drop(o) {
+			if err = remove(o); err == nil {
+				continue
+			}
+		}
+		kept = append(kept, o)
+	}
+	x.offsets = kept
+	return err
+}
+
+func (x *producerSnapshots) unsyncedCount() int { return len(x.unsynced) }
+
+// takeUnsynced returns the snapshot that has waited longest for its sync. If that fails, the caller gives it
+// back with markUnsynced.
+func (x *producerSnapshots) takeUnsynced() batch.Offset {
+	o := x.unsynced[0]
+	x.unsynced = x.unsynced[1:]
+	return o
 }
 
 func (x *producerSnapshots) markUnsynced(o batch.Offset) {
@@ -32,18 +88,17 @@ func (l *Log) syncSnapshots() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	// After a failed sync, the kernel may report success without writing anything.
-	for n := len(l.snapshots.unsynced); n > 0 && l.syncErr == nil; n-- {
-		o := l.snapshots.unsynced[0]
-		l.snapshots.unsynced = l.snapshots.unsynced[1:]
+	for n := l.snapshots.unsyncedCount(); n > 0 && l.life.failure() == nil; n-- {
+		o := l.snapshots.takeUnsynced()
 		l.mu.Unlock()
-		err := l.syncFile(logdir.SegmentName(o) + logdir.SuffixSnapshot)
+		err := l.folder.syncFile(l.dir.fs, snapshotName(o))
 		l.mu.Lock()
 		if err != nil {
 			l.snapshots.markUnsynced(o)
 			return l.failOnSyncError(l.wrapErr("sync producer snapshot", err))
 		}
 	}
-	return l.syncErr
+	return l.life.failure()
 }
 
 // snapshotProducers asks the owner for the producer state at offset o, the end of the log, and writes it as a
@@ -67,7 +122,7 @@ func (l *Log) snapshotProducers(o batch.Offset) error {
 // written first. The snapshot is not synced here: one that a power loss has damaged fails its checksum, and
 // an older one is used. The caller holds mu.
 func (l *Log) writeSnapshot(o batch.Offset, b []byte) error {
-	if slices.Contains(l.snapshots.offsets, o) {
+	if l.snapshots.has(o) {
 		return nil
 	}
 	if err := l.writeTxnIndexes(); err != nil {
@@ -76,14 +131,13 @@ func (l *Log) writeSnapshot(o batch.Offset, b []byte) error {
 	if err := l.syncLateAborts(); err != nil {
 		return l.failOnSyncError(err)
 	}
-	l.folder.unsynced |= namesOfFiles
-	name := l.filePath(logdir.SegmentName(o) + logdir.SuffixSnapshot)
+	l.folder.markUnsynced(namesOfFiles)
+	name := l.filePath(snapshotName(o))
 	if err := vfs.WriteInPlace(l.dir.fs, name, b, false); err != nil {
 		_ = l.dir.fs.Remove(name) // It is not listed, so nothing else would remove it.
 		return err
 	}
-	l.snapshots.offsets = append(l.snapshots.offsets, o)
-	slices.Sort(l.snapshots.offsets)
+	l.snapshots.add(o)
 	return nil
 }
 
@@ -118,13 +172,13 @@ func (l *Log) RemoveSupersededSnapshots(o batch.Offset) error {
 // removeSnapshots is dropSnapshots for a caller that holds flushMu, and not mu.
 func (l *Log) removeSnapshots(offsets []batch.Offset) error {
 	for _, old := range offsets {
-		err := l.dir.fs.Remove(l.filePath(logdir.SegmentName(old) + logdir.SuffixSnapshot))
+		err := l.dir.fs.Remove(l.filePath(snapshotName(old)))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return l.wrapErr("remove producer snapshot", err)
 		}
 		l.mu.Lock()
-		l.snapshots.offsets = slices.DeleteFunc(l.snapshots.offsets, func(x batch.Offset) bool { return x == old })
-		l.folder.unsynced |= namesOfFiles
+		l.snapshots.forget(old)
+		l.folder.markUnsynced(namesOfFiles)
 		l.queueForCheckpoint()
 		l.mu.Unlock()
 	}
@@ -135,14 +189,14 @@ func (l *Log) removeSnapshots(offsets []batch.Offset) error {
 func (l *Log) snapshotsSupersededBy(o batch.Offset) (superseded []batch.Offset) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed || l.syncErr != nil || !slices.Contains(l.snapshots.offsets, o) {
+	if !l.life.isOpen() || !l.snapshots.has(o) {
 		return nil
 	}
 	segs := l.segments()
-	for _, x := range l.snapshots.offsets {
+	for _, x := range l.snapshots.before(o) {
 		i := floorSegment(segs, x)
-		mayBeginSegment := i < 0 && l.deletionUnsynced.Load() || i >= 0 && segs[i].base == x
-		if x < o && !mayBeginSegment {
+		mayBeginSegment := i < 0 && l.start.deletedMayReturn() || i >= 0 && segs[i].base == x
+		if !mayBeginSegment {
 			superseded = append(superseded, x)
 		}
 	}
@@ -159,11 +213,11 @@ func (l *Log) LatestProducerSnapshot(upTo batch.Offset) (batch.Offset, []byte, e
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, o := range slices.Backward(slices.Clone(l.snapshots.offsets)) {
+	for _, o := range slices.Backward(l.snapshots.all()) {
 		if o > upTo || o < l.FirstSegmentBase() {
 			continue
 		}
-		name := l.filePath(logdir.SegmentName(o) + logdir.SuffixSnapshot)
+		name := l.filePath(snapshotName(o))
 		b, err := vfs.ReadFile(l.dir.fs, name)
 		if err == nil {
 			_, err = batch.DecodeProducers(b)
@@ -186,32 +240,25 @@ func (l *Log) LatestProducerSnapshot(upTo batch.Offset) (batch.Offset, []byte, e
 func (l *Log) HasProducerSnapshot(o batch.Offset) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.Contains(l.snapshots.offsets, o)
+	return l.snapshots.has(o)
 }
 
 func (l *Log) snapshotOffsets() []batch.Offset {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.Clone(l.snapshots.offsets)
+	return l.snapshots.all()
 }
 
 // dropSnapshots removes the producer snapshots for whose offsets the function drop returns true. It stops at
 // the first error, and does not sync the folder. The caller holds mu.
 func (l *Log) dropSnapshots(drop func(batch.Offset) bool) error {
-	kept := l.snapshots.offsets[:0]
-	var firstErr error
-	for _, o := range l.snapshots.offsets {
-		if firstErr == nil && drop(o) {
-			err := l.dir.fs.Remove(l.filePath(logdir.SegmentName(o) + logdir.SuffixSnapshot))
-			if err == nil || errors.Is(err, fs.ErrNotExist) {
-				l.folder.unsynced |= namesOfFiles
-				l.queueForCheckpoint()
-				continue
-			}
-			firstErr = err
+	return l.snapshots.removeIf(drop, func(o batch.Offset) error {
+		err := l.dir.fs.Remove(l.filePath(snapshotName(o)))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
 		}
-		kept = append(kept, o)
-	}
-	l.snapshots.offsets = kept
-	return firstErr
+		l.folder.markUnsynced(namesOfFiles)
+		l.queueForCheckpoint()
+		return nil
+	})
 }

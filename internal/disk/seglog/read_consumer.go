@@ -2,7 +2,6 @@ package seglog
 
 import (
 	"errors"
-	"sort"
 
 	"github.com/kalda/kalda/internal/disk/segscan"
 	"github.com/kalda/kalda/internal/format/batch"
@@ -16,10 +15,10 @@ import (
 // The slice also ends before what endBeforeUnreadable finds. That check reads every header, and is skipped
 // for batches that this process has appended after its last empty one, which most fetches ask for.
 func (l *Log) ReadForConsumer(from, bound batch.Offset, maxBytes int, minOne bool) (Slice, error) {
-	mayHaveFillers := int64(from) < l.emptyEnd.Load()
+	mayHaveFillers := l.end.emptyBatchAppendedFrom(from)
 	s, err := l.Read(from, bound, maxBytes, minOne)
 	for err == nil && s.length > 0 {
-		epochs := l.epochsStartingIn(from, bound)
+		epochs := l.epochs.startingIn(from, bound)
 		// Skip the header scan if the first batch has records (a batch without records has the size of a header)
 		// and no epoch starts in the range. firstBatchSize is 0 (unknown) only for a recent append, which was
 		// located in memory. After the last empty batch, it is known to have records without a disk read.
@@ -81,16 +80,6 @@ func (s *Slice) endBeforeUnreadable() error {
 		wasEmpty, wasFiller = isEmpty, isFiller
 	}
 	return s.endAtUsableLen(sc)
-}
-
-// epochsStartingIn returns the leader epochs, other than epoch 0, that start in the offsets [from, bound).
-func (l *Log) epochsStartingIn(from, bound batch.Offset) []EpochEntry {
-	all := l.epochs.entries()
-	if len(all) > 0 && all[0].Epoch == 0 { // Compaction keeps the first batch of every epoch except epoch 0.
-		all = all[1:]
-	}
-	all = all[sort.Search(len(all), func(i int) bool { return all[i].Start >= from }):]
-	return all[:sort.Search(len(all), func(i int) bool { return all[i].Start >= bound })]
 }
 
 // lastEmptyBatch returns the last of the consecutive empty batches that start at file position pos and end

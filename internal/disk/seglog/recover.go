@@ -286,7 +286,7 @@ func (s *segment) rescan(verifyFromPos int64) error {
 
 func (s *segment) rescanLocked(verifyFromPos int64) error {
 	l := s.log
-	if !s.isCurrent() || l.closed {
+	if !s.isCurrent() || l.life.isClosed() {
 		return nil // The segment was truncated or deleted meanwhile.
 	}
 	c, err := s.startRecovery(min(s.scanRange(nil).Limit, l.EndOffset()))

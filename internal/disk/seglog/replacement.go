@@ -25,19 +25,19 @@ type Replacement struct {
 // must encode the producer state after the batches that were appended so far.
 func (d *Dir) StartReplacement(s Spec, old *Log, producers func() []byte) *Replacement {
 	target := newLog(d, s, logdir.UniqueFolderName(s.Topic, s.Partition, logdir.SuffixDirDelete))
-	target.loaded.Store(true)
+	target.life.markLoaded()
 	target.isFuture.Store(true)
-	target.checkpointsWithinEnd = true // The directory's checkpoints describe the old log.
+	target.end.setCheckpointsWithin(true) // The directory's checkpoints describe the old log.
 	r := &Replacement{old: old, target: target, producers: producers}
 	if old != nil {
-		r.truncations = old.truncations.Load()
+		r.truncations = old.end.truncationCount()
 	}
 	return r
 }
 
 // CheckCurrent returns ErrChanged if the old log has been truncated, so that the new one may differ from it.
 func (r *Replacement) CheckCurrent() error {
-	if r.old != nil && r.old.truncations.Load() != r.truncations {
+	if r.old != nil && r.old.end.truncationCount() != r.truncations {
 		return ErrChanged
 	}
 	return nil
@@ -86,10 +86,10 @@ func (r *Replacement) Begin(base, start batch.Offset, prefix *RemotePrefix) erro
 	l := r.target
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.start.Store(int64(start))
-	l.end.Store(int64(base))
+	l.start.initLocal(start)
+	l.end.publish(base)
 	if prefix != nil {
-		l.leaderStart.Store(&prefix.LogStart)
+		l.start.pinAt(prefix.LogStart)
 		l.epochs.set(prefix.Epochs)
 		l.epochs.truncateEnd(base)
 	}
@@ -156,7 +156,7 @@ func (r *Replacement) RollAt(base batch.Offset) error {
 		return l.wrapErr("roll", err)
 	}
 	sealed.closeFiles()
-	l.end.Store(int64(base))
+	l.end.publish(base)
 	return r.writeSnapshot()
 }
 
@@ -172,7 +172,7 @@ func (r *Replacement) Discard() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.markClosed()
-	if l.folder.exists {
+	if l.folder.isOnDisk() {
 		l.dir.scheduleRemoval(l.Path(), 0)
 	}
 }

@@ -76,11 +76,7 @@ func (r *Replacement) complete(end batch.Offset) error {
 // mu.
 func (r *Replacement) inheritStartAndEpochs() {
 	l := r.target
-	if start := r.old.LeaderStart(); start < l.LocalStart() {
-		l.leaderStart.Store(&start)
-	} else {
-		l.start.Store(int64(min(start, l.EndOffset())))
-	}
+	l.start.inherit(r.old.LeaderStart(), l.EndOffset())
 	old := r.old.epochs.entries()
 	if len(old) == 0 {
 		return
@@ -104,11 +100,11 @@ func (r *Replacement) swap(current *Log) (oldPath string, err error) {
 		defer current.flushMu.Unlock()
 		current.mu.Lock()
 		defer current.mu.Unlock()
-		if current.closed {
+		if current.life.isClosed() {
 			return "", ErrClosed
 		}
-		current.renameMu.Lock()
-		defer current.renameMu.Unlock()
+		current.folder.beginRename()
+		defer current.folder.endRename()
 	}
 	if err := r.resetCleanedOffset(current); err != nil {
 		return "", err
@@ -127,15 +123,15 @@ func (r *Replacement) swap(current *Log) (oldPath string, err error) {
 		return "", err
 	}
 	if current != nil {
-		current.path.Store(&oldPath)
-		current.closed = true
+		current.folder.setPath(oldPath)
+		current.life.close()
 		for _, s := range current.segments() {
 			s.removed.Store(true)
 		}
 	}
 	l.isFuture.Store(false)
-	l.checkpointsWithinEnd = false
-	l.forgetDurableStart()
+	l.end.setCheckpointsWithin(false)
+	l.start.forgetDurable()
 	d.checkpointMu.Lock()
 	defer d.checkpointMu.Unlock()
 	d.mu.Lock()
@@ -161,9 +157,9 @@ func (r *Replacement) resetCleanedOffset(current *Log) error {
 	if !compacted {
 		return nil
 	}
-	l.cleanedOffset.Store(int64(start))
+	l.compaction.setCleaned(start)
 	if current != nil {
-		current.cleanedOffset.Store(int64(min(start, current.CleanedOffset())))
+		current.compaction.lowerCleaned(start)
 	}
 	return d.saveCheckpoints()
 }

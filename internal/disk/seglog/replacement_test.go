@@ -52,7 +52,7 @@ func TestReplacement_CompletesALog(t *testing.T) {
 	d := openDir(t, fsys)
 	l, batches := logToReplace(t, d)
 	l.AssignEpoch(7, 3)
-	l.cleanedOffset.Store(2)
+	l.compaction.setCleaned(2)
 	noErrors(t, d.saveCheckpoints(), fsys.Remove(segmentFile(1)))
 	if u := l.FindUnreadable("", 0, 0); !errors.Is(u.Err, fs.ErrNotExist) || u.Range.First != 1 || u.Unwritable {
 		t.Errorf("found %+v", u)
@@ -75,7 +75,7 @@ func TestReplacement_ResetsACleanedOffsetThatIsNotSavedYet(t *testing.T) {
 	t.Parallel()
 	fsys := vfs.NewMem()
 	l, batches := logToReplace(t, openDir(t, fsys))
-	l.cleanedOffset.Store(2)
+	l.compaction.setCleaned(2)
 	_, _, err := replace(l, batches)
 	noErrors(t, err)
 	if got := openLog(t, openDir(t, fsys.AfterKill())).CleanedOffset(); got != 0 {

@@ -93,7 +93,7 @@ func (l *Log) FinishDeletion() error {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
 	l.mu.Lock()
-	first, needed := l.FirstSegmentBase(), l.deletionUnsynced.Load() && !l.closed && l.syncErr == nil
+	first, needed := l.FirstSegmentBase(), l.start.deletedMayReturn() && l.life.isOpen()
 	l.mu.Unlock()
 	if !needed {
 		return nil
@@ -104,16 +104,15 @@ func (l *Log) FinishDeletion() error {
 	var obsolete []batch.Offset
 	switch {
 	case err != nil:
-		if l.pendingChange == nil {
-			l.pendingChange = l.finishDeletionLocked
+		if l.life.unfinishedChange() == nil {
+			l.life.leaveUnfinished(l.finishDeletionLocked)
 		}
 		err = l.failOnSyncError(err)
 	case l.FirstSegmentBase() == first: // Otherwise a later deletion has begun, and finishes both.
-		l.deletionUnsynced.Store(false)
+		l.start.finishDeletion()
 		l.queueForCheckpoint()
-		if l.pendingChange == nil { // A failed reset can have left segments that are not listed.
-			kept, _ := slices.BinarySearch(l.snapshots.offsets, first)
-			obsolete = slices.Clone(l.snapshots.offsets[:kept])
+		if l.life.unfinishedChange() == nil { // A failed reset can have left segments that are not listed.
+			obsolete = l.snapshots.before(first)
 		}
 	}
 	l.mu.Unlock()
@@ -128,7 +127,7 @@ func (l *Log) finishDeletionLocked() error {
 	if err := l.dir.fs.SyncDir(l.Path()); err != nil {
 		return err
 	}
-	l.deletionUnsynced.Store(false)
+	l.start.finishDeletion()
 	return l.dropSnapshots(func(o batch.Offset) bool { return o < l.FirstSegmentBase() })
 }
 
@@ -142,16 +141,16 @@ func (l *Log) renameSegmentsBefore(o batch.Offset) (int, error) {
 	if n <= 0 {
 		return 0, nil
 	}
-	l.start.Store(max(l.start.Load(), int64(segs[n].base)))
+	l.start.raiseLocal(segs[n].base)
 	l.dropDeletedEpochs()
 	err := l.renameOldestSegments(segs, n)
 	if err != nil {
-		l.pendingChange = func() error {
+		l.life.leaveUnfinished(func() error {
 			if err := l.renameOldestSegments(segs, n); err != nil {
 				return err
 			}
 			return l.finishDeletionLocked()
-		}
+		})
 	}
 	return n, err
 }
@@ -170,15 +169,14 @@ func (l *Log) DeleteProducerSnapshots() error {
 }
 
 // renameOldestSegments drops the first n of segs. A power loss can bring them back until the folder is
-// synced. So deletionUnsynced keeps their snapshots, and has checkpoints list the start offset that hides
-// them.
+// synced. Until then their snapshots are kept, and checkpoints list the start offset that hides them.
 func (l *Log) renameOldestSegments(segs []*segment, n int) error {
 	for _, s := range segs[:n] {
 		if err := l.deleteSegmentFiles(s, false); err != nil {
 			return err
 		}
 	}
-	l.deletionUnsynced.Store(true) // before the list, which a checkpoint reads first
+	l.start.beginDeletion() // before the list, which a checkpoint reads first
 	next := slices.Clone(segs[n:])
 	l.segs.Store(&next)
 	return nil
@@ -238,7 +236,7 @@ func (s *segment) exceedsRetentionMs(now int64, cfg *Config) (bool, error) {
 func (l *Log) canSkipRetention(now int64) (bool, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.loaded.Load() || l.closed {
+	if l.life.isLoaded() || l.life.isClosed() {
 		return false, nil
 	}
 	segs := l.segments()
@@ -264,7 +262,7 @@ func (l *Log) canSkipRetention(now int64) (bool, error) {
 // .deleted, and they are removed after file.delete.delay.ms, because a reader that has just found the segment
 // may still open them. It does not sync the folder. The caller holds mu.
 func (l *Log) deleteSegmentFiles(s *segment, immediately bool) error {
-	l.folder.unsynced |= namesOfFiles
+	l.folder.markUnsynced(namesOfFiles)
 	fsys := l.dir.fs
 	suffixes := logdir.SegmentSuffixes
 	// The time index is removed first, because a startup takes a time index without its log file as a sign of

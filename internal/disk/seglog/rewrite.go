@@ -34,7 +34,7 @@ type Rewriting struct {
 // if another rewrite of the log is under way.
 func (c *Cleaning) Rewrite(i, n int) (*Rewriting, error) {
 	w := &Rewriting{c: c, oldSegs: c.segs[i : i+n]}
-	if !c.log.activeRewrite.CompareAndSwap(nil, w) {
+	if !c.log.compaction.beginRewrite(w) {
 		return nil, c.log.wrapErr("rewrite", ErrChanged)
 	}
 	if err := w.startSegment(w.oldSegs[0].base); err != nil {
@@ -170,7 +170,7 @@ func (w *Rewriting) Discard() {
 		}
 	}
 	w.newSegs = nil
-	w.c.log.activeRewrite.CompareAndSwap(w, nil)
+	w.c.log.compaction.endRewrite(w)
 }
 
 // Finish replaces the old segments with the new ones. If the old ones have left the log, it discards the new
@@ -184,7 +184,7 @@ func (w *Rewriting) Discard() {
 //  5. Remove the producer snapshots of base offsets that no longer exist, and sync the folder.
 func (w *Rewriting) Finish() error {
 	l := w.c.log
-	defer l.activeRewrite.CompareAndSwap(w, nil)
+	defer l.compaction.endRewrite(w)
 	// Steps 1 and 2 fail if an old segment was deleted meanwhile. That must be reported as ErrChanged, so their
 	// error is returned only after the checks below.
 	prepareErr := w.finishSegment()
@@ -209,7 +209,7 @@ func (w *Rewriting) Finish() error {
 		w.Discard()
 		return prepareErr
 	}
-	if m := l.journalMarker; m != nil && slices.Contains(w.oldSegs, m.segment) {
+	if l.journal.marksAny(w.oldSegs) {
 		if err := l.removeJournalMarker(); err != nil {
 			w.Discard()
 			return l.wrapErr("replace segments", err)
@@ -253,7 +253,7 @@ func (w *Rewriting) swapSegments(next []*segment) error {
 			s.closeFiles()
 		}
 	}()
-	l.folder.unsynced |= namesOfFiles
+	l.folder.markUnsynced(namesOfFiles)
 	// The first segment is renamed last. A startup discards a .swap file only if a .cleaned file with the same
 	// or a lower base offset exists, so this order commits all new segments at once.
 	for _, s := range slices.Backward(w.newSegs) {

@@ -104,8 +104,8 @@ func (s *segment) open() (*handle, error) {
 
 // openFile opens one of the segment's files. It waits if the log's folder is being renamed.
 func (s *segment) openFile(suffix string, flag int) (vfs.File, error) {
-	s.log.renameMu.RLock()
-	defer s.log.renameMu.RUnlock()
+	s.log.folder.holdPath()
+	defer s.log.folder.releasePath()
 	if s.removed.Load() { // A late reader must not bring back a file, least of all while its folder is removed.
 		flag &^= os.O_CREATE
 	}

@@ -51,7 +51,7 @@ func (l *Log) spliceInPlace(hole *HoleError, entries []byte) (needsReplay bool, 
 	if !stillFramed || !isIdentical(hole, damaged, entries, compacted) {
 		return false, ErrCopyDiffers
 	}
-	l.holes.changes++
+	l.holes.beginRepair()
 	// A replay corrects no abort that spans a hole, so the repair of any hole before an abort may be the first
 	// chance for that.
 	hasAborts := func(s *segment) bool { return !s.txn.isEmpty() }

@@ -18,7 +18,7 @@ import (
 
 // createSwitchMarker durably marks the log's folder as one that another folder may supersede.
 func (l *Log) createSwitchMarker() error {
-	l.mayHaveSwitchMarker.Store(true)
+	l.folder.noteSwitchMarker()
 	err := l.RetryIfDiskFull(func() error {
 		if err := l.CreateOnDisk(); err != nil {
 			return err
@@ -35,13 +35,7 @@ func (l *Log) createSwitchMarker() error {
 // is the partition's current one. A failure is only logged, because a leftover marker can keep the log
 // offline but cannot make a stale folder current.
 func (l *Log) RemoveSwitchMarker() {
-	if !l.mayHaveSwitchMarker.Swap(false) {
-		return
-	}
-	err := l.dir.fs.Remove(l.filePath(logdir.FileSwitchMarker))
-	if err == nil {
-		err = l.dir.fs.SyncDir(l.Path())
-	}
+	err := l.folder.removeSwitchMarker(l.dir.fs)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		l.dir.warn("cannot remove the marker file of a move between log directories", "file", l.filePath(logdir.FileSwitchMarker),
 			"error", err)

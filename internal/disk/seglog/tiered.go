@@ -54,18 +54,18 @@ func (l *Log) assumedLogStart() (batch.Offset, error) {
 // needsStartEntry reports whether the checkpoint of start offsets must list the log, given its LeaderStart
 // and the base of its first segment.
 func (l *Log) needsStartEntry(start, firstBase batch.Offset) bool {
-	return start > firstBase || l.leaderStart.Load() != nil || l.Tiered() || l.deletionUnsynced.Load()
+	return start > firstBase || l.start.pinnedOffset() != nil || l.Tiered() || l.start.deletedMayReturn()
 }
 
 func (l *Log) epochStartUnsaved() bool {
-	return l.epochs.startMoved.Load() && !l.needsStartEntry(l.LeaderStart(), l.FirstSegmentBase())
+	return l.epochs.hasStartMoved() && !l.needsStartEntry(l.LeaderStart(), l.FirstSegmentBase())
 }
 
 // SaveEpochStart writes the epoch file if its start has moved past deleted segments, which a startup would
 // otherwise take for lost. assumedLogStart also relies on that file if the checkpoint does not list the log.
 // After a lack of space or descriptors, the write is left to the next checkpoint.
 func (l *Log) SaveEpochStart() error {
-	expiredLocally := l.epochs.startMoved.Load() && l.LeaderStart() < l.LogStart()
+	expiredLocally := l.epochs.hasStartMoved() && l.LeaderStart() < l.LogStart()
 	if !l.epochStartUnsaved() && !expiredLocally {
 		return nil
 	}
@@ -73,20 +73,21 @@ func (l *Log) SaveEpochStart() error {
 	defer l.flushMu.Unlock()
 	var file *epochFile
 	l.mu.Lock()
-	if l.epochs.startMoved.Swap(false) && l.epochs.dirty && l.folder.exists && l.prepareForChange() == nil {
-		file, l.epochs.dirty = l.epochs.encode(), false
+	unsaved := l.epochs.takeStartMoved() && l.epochs.isDirty()
+	if unsaved && l.folder.isOnDisk() && l.prepareForChange() == nil {
+		file = l.epochs.takeFile()
 	}
 	l.mu.Unlock()
 	if file == nil {
 		return nil
 	}
-	err := l.writeEpochs(file)
+	err := l.epochs.write(l.dir.fs, &l.folder, file)
 	if err == nil {
 		return nil
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.epochs.dirty = true
+	l.epochs.setDirty(true)
 	l.queueForCheckpoint()
 	if vfs.IsTransient(err) {
 		return nil

@@ -45,12 +45,7 @@ func (l *Log) truncateTo(o batch.Offset) error {
 // repetition, the files would keep batches that the log no longer has, and a restart would bring those back.
 // The caller holds mu.
 func (l *Log) completeOnDisk(change func() error) error {
-	l.pendingChange = change
-	err := change()
-	if err == nil {
-		l.pendingChange = nil
-	}
-	return l.failOnSyncError(err)
+	return l.failOnSyncError(l.life.attempt(change))
 }
 
 // truncateFiles truncates the log's files to offset o, which is at position pos of segs[i]. The caller holds
@@ -150,19 +145,17 @@ func (l *Log) syncInterruptedTruncation(name string) error {
 	if suffix != suffixTruncating {
 		return nil
 	}
-	return l.syncFile(logdir.SegmentName(base) + logdir.SuffixLog)
+	return l.folder.syncFile(l.dir.fs, logdir.SegmentName(base)+logdir.SuffixLog)
 }
 
 // lowerEnd sets the end offset to o in memory, and lowers all state that must not be ahead of it. The caller
 // holds mu.
 func (l *Log) lowerEnd(o batch.Offset) {
-	l.truncations.Add(1)
-	l.stopJournaling(o)
-	l.checkpointsWithinEnd, l.flushes.target = false, min(l.flushes.target, o)
-	l.end.Store(int64(o))
-	l.recoveryPoint.Store(min(l.recoveryPoint.Load(), int64(o)))
-	l.cleanedOffset.Store(min(l.cleanedOffset.Load(), int64(o)))
-	l.hasPartialWrite = false
+	l.end.beginTruncation()
+	l.journal.stop(o)
+	l.end.publish(o)
+	l.flushes.truncate(o)
+	l.compaction.lowerCleaned(o)
 	l.holes.remove(func(h *HoleError) bool { return h.First >= o })
 }
 
@@ -207,25 +200,20 @@ func (l *Log) reset(o batch.Offset, prefix *RemotePrefix) error {
 		// prepareReset writes this lower start offset to the checkpoint. Otherwise a crash could leave an empty log
 		// at the old, higher start offset, without the leader epochs from which a leader could tell that the log
 		// has diverged.
-		l.leaderStart.Store(&o)
+		l.start.pinAt(o)
 	}
 	if err := l.prepareReset(); err != nil {
 		return err
 	}
 	// While the log has no segments, a checkpoint that is written keeps the log's previous entries.
 	l.segs.Store(new([]*segment))
-	l.forgetDurableStart()
+	l.start.forgetDurable()
 	l.lowerEnd(o)
-	l.recoveryPoint.Store(int64(o))
+	l.flushes.restartAt(o)
 	if prefix != nil {
-		l.leaderStart.Store(&prefix.LogStart)
+		l.start.pinAt(prefix.LogStart)
 	}
-	l.start.Store(int64(o))
-	// A LeaderStart before o is kept, because the offsets in between still exist in other replicas or in remote
-	// storage.
-	if l.LeaderStart() >= o {
-		l.leaderStart.Store(nil)
-	}
+	l.start.restartAt(o)
 	return l.completeOnDisk(func() error { return l.resetFiles(segs, o, prefix) })
 }
 
@@ -260,7 +248,7 @@ func (l *Log) resetFiles(segs []*segment, o batch.Offset, prefix *RemotePrefix) 
 	if err := l.resetDerivedFiles(o, prefix); err != nil {
 		return err
 	}
-	if !l.folder.exists && o == 0 {
+	if !l.folder.isOnDisk() && o == 0 {
 		return nil
 	}
 	if l.active() == nil {
@@ -274,7 +262,7 @@ func (l *Log) resetFiles(segs []*segment, o batch.Offset, prefix *RemotePrefix) 
 	if err := l.dir.lowerCheckpoints(l); err != nil {
 		return err
 	}
-	l.removeResetMarker()
+	l.folder.removeResetMarker(l.dir.fs)
 	return nil
 }
 
@@ -290,15 +278,17 @@ func (l *Log) resetDerivedFiles(o batch.Offset, prefix *RemotePrefix) error {
 	if err := l.dropSnapshots(func(x batch.Offset) bool { return x != o }); err != nil {
 		return err
 	}
-	path := l.filePath(logdir.SegmentName(o) + logdir.SuffixSnapshot)
+	path := l.filePath(snapshotName(o))
 	if err := vfs.WriteFile(l.dir.fs, path, prefix.Producers); err != nil {
 		return err
 	}
-	l.snapshots.offsets = []batch.Offset{o}
+	if !l.snapshots.has(o) {
+		l.snapshots.add(o)
+	}
 	l.epochs.set(prefix.Epochs)
 	l.epochs.truncateEnd(o)
 	l.dropDeletedEpochs()
-	return l.writeEpochs(l.epochs.encode())
+	return l.epochs.writeNow(l.dir.fs, &l.folder)
 }
 
 // clearEpochs durably removes all leader epochs, as Apache's broker does for a full truncation. A startup
@@ -310,20 +300,13 @@ func (l *Log) clearEpochs() error {
 	if len(l.epochs.entries()) > 0 {
 		l.epochs.set(nil)
 	}
-	if l.dir.standalone || !l.folder.exists {
+	if l.dir.standalone || !l.folder.isOnDisk() {
 		return nil
 	}
-	err := l.dir.opts.Reserve.Use(func() error { return l.writeEpochs(l.epochs.encode()) })
-	l.epochs.dirty = err != nil
+	err := l.dir.opts.Reserve.Use(func() error { return l.epochs.writeNow(l.dir.fs, &l.folder) })
+	l.epochs.setDirty(err != nil)
 	if vfs.LacksSpace(err) {
 		return nil
 	}
 	return err
-}
-
-// removeResetMarker removes logdir.FileResetMarker from a folder that has a segment again. The caller holds
-// mu.
-func (l *Log) removeResetMarker() {
-	l.folder.hasResetMarker = false
-	_ = l.dir.fs.Remove(l.filePath(logdir.FileResetMarker)) // If this fails, the next startup removes it.
 }

@@ -75,9 +75,9 @@ func (x *txnIndex) loadLocked(s *segment) ([]AbortedTxn, error) {
 	if x.loaded || !x.fileExists {
 		return x.entries, nil
 	}
-	s.log.renameMu.RLock()
+	s.log.folder.holdPath()
 	b, err := vfs.ReadFile(s.fs(), s.filePath(logdir.SuffixTxnIndex))
-	s.log.renameMu.RUnlock()
+	s.log.folder.releasePath()
 	if err != nil && !os.IsNotExist(err) {
 		return nil, err
 	}
@@ -263,8 +263,8 @@ func (l *Log) AppendAborted(t AbortedTxn) error {
 	if i < 0 {
 		return fmt.Errorf("%s: the abort marker at offset %d is before the first segment", l, t.Last)
 	}
-	l.folder.unsynced |= namesOfFiles
-	if t.Last < max(l.flushes.target, l.RecoveryPoint()) {
+	l.folder.markUnsynced(namesOfFiles)
+	if l.flushes.covers(t.Last) {
 		segs[i].txn.hasLateAborts = true
 	}
 	return l.wrapErr("write transaction index", segs[i].txn.add(segs[i], t))

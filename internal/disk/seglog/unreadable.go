@@ -62,7 +62,7 @@ func (l *Log) repeatRead(name string, pos int64, size int) (found Unreadable) {
 func (l *Log) findMissingSegments() (found Unreadable) {
 	l.mu.Lock() // Deletions and swaps rename files under it.
 	defer l.mu.Unlock()
-	if l.closed {
+	if l.life.isClosed() {
 		return found
 	}
 	for _, s := range slices.Backward(l.segments()) {
