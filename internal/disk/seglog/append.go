@@ -295,7 +295,7 @@ func (l *Log) replaceEmptySegment(now int64, base batch.Offset) error {
 	}
 	l.segs.Store(&next)
 	return l.completeOnDisk(func() error {
-		if err := l.deleteSegmentsNow(segs[len(segs)-1:]); err != nil {
+		if err := segs[len(segs)-1:].deleteNow(); err != nil {
 			return err
 		}
 		return l.addSegment(now, base)

@@ -111,16 +111,17 @@ func (d *Dir) hasUnrecoveredLogs() bool {
 	return !d.cleanShutdown && len(d.unrecoveredLogs()) > 0
 }
 
-// findUnsavedEpochs records the epochs that began in a segment after the epoch file was last written. The
+// findUnsavedEpochs records the epochs that began in the segment after the epoch file was last written. The
 // scan of the segment's tail would miss them, so this function bisects the batches that the offset index
 // points to.
-func (l *Log) findUnsavedEpochs(s *segment, h *handle) error {
+func (c *segmentRecovery) findUnsavedEpochs() error {
+	s, h := c.seg, c.file
 	e, ok, err := s.offsetIndex.last()
 	if err != nil || !ok {
 		return err
 	}
 	hd, ok, err := segscan.ReadHeader(h, e.Val, s.size.Load())
-	if err != nil || !ok || hd.Epoch <= l.epochs.latest() {
+	if err != nil || !ok || hd.Epoch <= c.log.epochs.latest() {
 		return err
 	}
 	b, err := vfs.ReadFile(s.fs(), s.filePath(logdir.SuffixIndex))
@@ -131,27 +132,27 @@ func (l *Log) findUnsavedEpochs(s *segment, h *handle) error {
 	for n := 0; n < min(s.offsetIndex.entriesOnDisk, len(b)/logindex.OffsetEntrySize); n++ {
 		positions = append(positions, logindex.Offsets.At(b, n).Val)
 	}
-	return l.bisectEpochs(h, positions, s.size.Load())
+	return c.bisectEpochs(positions, s.size.Load())
 }
 
 // bisectEpochs records every epoch that begins between the first and the last of the batch positions. Epochs
 // never decrease, so it skips any range whose last batch has no new epoch.
-func (l *Log) bisectEpochs(h *handle, positions []int64, size int64) error {
+func (c *segmentRecovery) bisectEpochs(positions []int64, size int64) error {
 	last := positions[len(positions)-1]
-	hd, ok, err := segscan.ReadHeader(h, last, size)
-	if err != nil || !ok || hd.Epoch <= l.epochs.latest() {
+	hd, ok, err := segscan.ReadHeader(c.file, last, size)
+	if err != nil || !ok || hd.Epoch <= c.log.epochs.latest() {
 		return err
 	}
 	if len(positions) <= 2 {
-		_, err = segscan.Walk(h, positions[0], size, func(b *segscan.Header) bool {
-			l.recoverEpoch(b)
+		_, err = segscan.Walk(c.file, positions[0], size, func(b *segscan.Header) bool {
+			c.recoverEpoch(b)
 			return b.Pos < last
 		})
 		return err
 	}
 	mid := len(positions) / 2
-	if err := l.bisectEpochs(h, positions[:mid+1], size); err != nil {
+	if err := c.bisectEpochs(positions[:mid+1], size); err != nil {
 		return err
 	}
-	return l.bisectEpochs(h, positions[mid:], size)
+	return c.bisectEpochs(positions[mid:], size)
 }

@@ -129,7 +129,7 @@ func logsToPostpone(logs []*Log, now int64) map[*Log]bool {
 			if epochFiles > flushesPerCheckpoint {
 				postponed[l] = true
 			}
-		case !synced && l.unflushedBytes() > busyLogBytes:
+		case !synced && l.segments().unflushedBytes() > busyLogBytes:
 			mayWait = append(mayWait, unsyncedLog{l, l.flushes.unsyncedAgeMs(now)})
 		case !synced:
 			unsynced = append(unsynced, unsyncedLog{l, l.flushes.unsyncedAgeMs(now)})
@@ -160,9 +160,9 @@ func (l *Log) flushForCheckpoint(now int64) error {
 	return err
 }
 
-// unflushedBytes returns how many bytes of batches are not known to be durable. The caller holds mu.
-func (l *Log) unflushedBytes() (n int64) {
-	segs := l.segments()
+// unflushedBytes returns how many bytes of batches are not known to be durable. The caller holds the log's
+// mu.
+func (segs segmentList) unflushedBytes() (n int64) {
 	for _, seg := range slices.Backward(segs) {
 		n += max(seg.size.Load()-seg.syncedBytes, 0)
 	}

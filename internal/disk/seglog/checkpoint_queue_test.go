@@ -20,7 +20,7 @@ func workForCheckpoint(l *Log) string {
 		return "an open file"
 	case !l.life.isLoaded() || !l.folder.exists:
 		return ""
-	case len(l.dirtySegments(false)) > 0 || l.RecoveryPoint() < l.EndOffset():
+	case len(l.segments().dirty(false)) > 0 || l.RecoveryPoint() < l.EndOffset():
 		return "unsynced segments"
 	case l.folder.unsynced != 0:
 		return "unsynced names"

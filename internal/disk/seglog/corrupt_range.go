@@ -33,7 +33,7 @@ func (c *segmentRecovery) mend() (isTail bool, err error) {
 	switch {
 	case c.log.dir.standalone:
 		return true, nil
-	case c.log.mayBeUnsynced(c.End):
+	case c.recovery.mayBeUnsynced(c.End):
 		return true, c.logLostBatches()
 	case c.Stop == segscan.Misplaced:
 		return c.mendOrder()
@@ -66,8 +66,8 @@ func (c *segmentRecovery) mendInvalid() (isTail bool, err error) {
 
 // mayBeUnsynced reports whether the machine may have stopped before offset o was synced. Damage there is the
 // expected result of a power loss.
-func (l *Log) mayBeUnsynced(o batch.Offset) bool {
-	return l.recovery.mode == verifyUnsynced && l.recovery.covers(o)
+func (r recovery) mayBeUnsynced(o batch.Offset) bool {
+	return r.mode == verifyUnsynced && r.covers(o)
 }
 
 // nextValidBatch finds the first intact batch after the damage whose offsets the segment can hold. It must
@@ -94,10 +94,10 @@ func (c *segmentRecovery) nextValidBatch() (b segscan.Header, found bool, err er
 
 // knownEnd returns an offset up to which the log is known to have been written.
 func (c *segmentRecovery) knownEnd() batch.Offset {
-	if c.log.recovery.mode == trustAll {
+	if c.recovery.mode == trustAll {
 		return c.log.EndOffset() // After a clean shutdown, this comes from the checkpoint.
 	}
-	return c.log.recovery.from
+	return c.recovery.from
 }
 
 // intactAt returns the header at pos, and whether that entry is intact.

@@ -111,26 +111,28 @@ func (c *Truncation) saveAndTruncate(fsys vfs.FS, dir string, later []string) er
 	return errors.Join(err, f.Close())
 }
 
-// saveTailAsDamagedFile durably copies a segment's bytes from pos on to a .damaged file, if an intact batch
+// saveTailAsDamagedFile durably copies the segment's bytes from Pos on to a .damaged file, if an intact batch
 // is among them.
-func (l *Log) saveTailAsDamagedFile(h *handle, s *segment, pos int64) error {
-	if at, err := segscan.FindIntact(h, pos, s.size.Load()); at < 0 || err != nil {
+func (c *segmentRecovery) saveTailAsDamagedFile() error {
+	s := c.seg
+	if at, err := segscan.FindIntact(c.file, c.Pos, s.size.Load()); at < 0 || err != nil {
 		return err
 	}
 	to, err := sidefile.UnusedDamagedName(s.fs(), s.filePath(logdir.SuffixLog))
 	if err != nil {
 		return err
 	}
-	if err := vfs.CopyFile(s.fs(), s.filePath(logdir.SuffixLog), to, pos); err != nil {
+	if err := vfs.CopyFile(s.fs(), s.filePath(logdir.SuffixLog), to, c.Pos); err != nil {
 		_ = s.fs().Remove(to) // The segment still has these bytes.
 		return err
 	}
-	return s.fs().SyncDir(l.Path())
+	return s.fs().SyncDir(c.log.Path())
 }
 
 // renameToDamaged removes segments from a log that is being recovered. It keeps each log file that is not
 // empty under a .damaged name, deletes the other files, and syncs the folder.
-func (l *Log) renameToDamaged(segs []*segment) error {
+func (ld *loader) renameToDamaged(segs segmentList) error {
+	l := ld.log
 	for _, s := range slices.Backward(segs) {
 		info, err := s.fs().Stat(s.filePath(logdir.SuffixLog))
 		if errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 {
@@ -145,7 +147,7 @@ func (l *Log) renameToDamaged(segs []*segment) error {
 		}
 		l.dir.warn("recovery removed a segment from the log and saved it in this file; delete the file if its records are not needed", "file", to)
 	}
-	if err := l.deleteSegmentsNow(segs); err != nil {
+	if err := segs.deleteNow(); err != nil {
 		return err
 	}
 	return l.dir.fs.SyncDir(l.Path())

@@ -319,7 +319,8 @@ func (d *Dir) open(s Spec, future bool) (*Log, error) {
 		l.compaction.setCleaned(cleaned)
 	}
 	if found {
-		if err := l.openExistingWithStart(start, hasStart, recoveryPoint, hasRecoveryPoint); err != nil {
+		ld := loader{log: l}
+		if err := ld.openExistingWithStart(start, hasStart, recoveryPoint, hasRecoveryPoint); err != nil {
 			return nil, l.wrapErr("open", err)
 		}
 		l.verifyDamageHints()
@@ -345,18 +346,19 @@ func (d *Dir) open(s Spec, future bool) (*Log, error) {
 
 // openExistingWithStart calls openExisting, and sets LocalStart and LeaderStart. start is the log's entry in
 // the checkpoint of start offsets, if hasStart is set.
-func (l *Log) openExistingWithStart(
+func (ld *loader) openExistingWithStart(
 	start batch.Offset, hasStart bool, recoveryPoint batch.Offset, hasRecoveryPoint bool,
 ) error {
+	l := ld.log
 	l.start.initLocal(start)
 	if !hasStart && (l.Tiered() || l.spec.topicConfigUnknown) {
 		var err error
-		if start, err = l.assumedLogStart(); err != nil {
+		if start, err = ld.assumedLogStart(); err != nil {
 			return err
 		}
 	}
 	l.start.pinAt(start) // While a tiered log loads, it keeps the epochs from this offset on.
-	if err := l.openExisting(recoveryPoint, hasRecoveryPoint); err != nil {
+	if err := ld.openExisting(recoveryPoint, hasRecoveryPoint); err != nil {
 		return err
 	}
 	// A killed process may have created, renamed or removed files without a sync. The log now relies on the
@@ -378,15 +380,16 @@ func (l *Log) openExistingWithStart(
 //   - After a kill, the indexes are trusted and only the last batches are verified. See boot.go.
 //   - After a power loss, all batches from the recovery point on are verified.
 //   - Without a recovery point, the whole log is verified.
-func (l *Log) openExisting(recoveryPoint batch.Offset, hasRecoveryPoint bool) error {
+func (ld *loader) openExisting(recoveryPoint batch.Offset, hasRecoveryPoint bool) error {
+	l := ld.log
 	d := l.dir
-	err := l.matchTopicID()
+	err := ld.matchTopicID()
 	if err != nil {
 		return err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.listFolder(); err != nil {
+	if err := ld.listFolder(); err != nil {
 		return err
 	}
 	s := l.active()
@@ -402,7 +405,7 @@ func (l *Log) openExisting(recoveryPoint batch.Offset, hasRecoveryPoint bool) er
 		return nil
 	case d.cleanShutdown && hasRecoveryPoint:
 		l.flushes.restartAt(allSynced)
-		err = l.ensureLoadedLocked()
+		err = ld.run()
 		l.flushes.restartAt(l.EndOffset())
 		l.closeSegmentFiles()
 		return err
@@ -410,18 +413,18 @@ func (l *Log) openExisting(recoveryPoint batch.Offset, hasRecoveryPoint bool) er
 	defer l.closeSegmentFiles()
 	// Verification may begin before the log start, because the owner's replay also reads those batches.
 	if hasRecoveryPoint {
-		l.recovery.from = max(recoveryPoint, l.FirstSegmentBase())
+		ld.recovery.from = max(recoveryPoint, l.FirstSegmentBase())
 	}
-	l.flushes.restartAt(l.recovery.from)
+	l.flushes.restartAt(ld.recovery.from)
 	switch {
 	case d.MayHaveLostWrites() && !d.isOffline(l.topicPartition()):
-		l.recovery.mode = verifyUnsynced
+		ld.recovery.mode = verifyUnsynced
 	case hasRecoveryPoint:
-		l.recovery.mode = verifyTails
+		ld.recovery.mode = verifyTails
 	default:
-		l.recovery.mode = verifyBatches
+		ld.recovery.mode = verifyBatches
 	}
-	if err = l.ensureLoadedLocked(); err == nil && d.cleanShutdown {
+	if err = ld.run(); err == nil && d.cleanShutdown {
 		l.flushes.restartAt(l.EndOffset())
 	}
 	if err == nil && l.EndOffset() < recoveryPoint {
@@ -432,7 +435,8 @@ func (l *Log) openExisting(recoveryPoint batch.Offset, hasRecoveryPoint bool) er
 
 // matchTopicID compares the topic id in the folder's partition.metadata with Spec.ID. If the Spec has no id,
 // it takes the folder's. If the folder has no id, Spec.ID is written to it, unless RequireTopicID is set.
-func (l *Log) matchTopicID() error {
+func (ld *loader) matchTopicID() error {
+	l := ld.log
 	var none [16]byte
 	switch id, err := sidefile.ReadTopicID(l.dir.fs, l.Path()); {
 	case err != nil || id == l.spec.ID:

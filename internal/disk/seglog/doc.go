@@ -42,6 +42,34 @@
 //   - In names, pos is a byte position in a file. base is the base offset of a batch or a segment, and last
 //     is a batch's last offset. An end is exclusive. now is in Unix milliseconds.
 //
+// # The parts of a log
+//
+// A Log holds these parts by value. Each is changed only by its own methods, and its comment gives its
+// invariant. The methods of Log take the locks, and order the changes that involve several parts.
+//
+//	segmentList        the segments, as an immutable list
+//	logStart           the first readable offset, the leader's start, and whether that is durable
+//	logEnd             the next offset, and what may lie beyond it on disk
+//	compactionState    the cleaned offset, and the rewrite under way
+//	holeSet            the known holes; damageHints, which few logs have, lists them in a file
+//	epochCache         the leader epochs, and how far the epoch file lags behind
+//	producerSnapshots  the snapshot files
+//	logFolder          the folder's path, its marker files and its unsynced names
+//	flushState         the recovery point, and the times of flushes
+//	journalLink        how far group commits have come, and the journal's marker
+//	lifecycle          whether the log is loaded, is open, failed or closed, and has an unfinished change
+//
+// These jobs work on a log for a while, and have their own state:
+//
+//	loader           opens and loads a log, and recovers it after a crash
+//	folderCleanup    completes or undoes the file operations that a crash has interrupted
+//	segmentRecovery  scans one segment, rebuilds its indexes and mends its damage
+//	epochAudit       compares the epochs with the batches, and rebuilds them
+//	missingSegments  takes segments whose files are gone out of the log
+//	Cleaning         is one round of compaction, in which a Rewriting replaces segments
+//	Move             copies the log to another log directory
+//	Replacement      builds a new log beside a damaged one
+//
 // # Lazy loading
 //
 // A new log creates no files until its first Append or CreateOnDisk. A log that was closed cleanly is opened
@@ -64,7 +92,7 @@
 //
 //	append      Log.append, Log.roll and Log.flush
 //	truncation  Log.truncateFiles and Log.reset
-//	recovery    Log.openExisting, Log.load and segmentRecovery.mend
+//	recovery    loader.openExisting, loader.load and segmentRecovery.mend
 //	compaction  Rewriting.Finish and Rewriting.swapSegments
 //	deletion    Log.DeleteBefore and Log.renameAndClose
 //	move        Move.Finish

@@ -104,7 +104,7 @@ func (l *Log) planFlush(closing bool) (flushJob, error) {
 		_ = s.writeIndexes(0)
 		j.active = flushSegment{segment: s, size: s.size.Load()}
 	}
-	j.segs = l.dirtySegments(closing)
+	j.segs = l.segments().dirty(closing)
 	j.names = l.folder.takeUnsynced()
 	if l.epochs.isDirty() && (closing || !l.dir.standalone) {
 		j.epochs = l.epochs.takeFile()
@@ -112,9 +112,8 @@ func (l *Log) planFlush(closing bool) (flushJob, error) {
 	return j, nil
 }
 
-// dirtySegments returns the segments that a flush must sync. The caller holds mu.
-func (l *Log) dirtySegments(closing bool) (dirty []flushSegment) {
-	segs := l.segments()
+// dirty returns the segments that a flush must sync. The caller holds the log's mu.
+func (segs segmentList) dirty(closing bool) (dirty []flushSegment) {
 	for i, s := range segs {
 		size := s.size.Load()
 		sealed := i+1 < len(segs) || closing
@@ -128,7 +127,7 @@ func (l *Log) dirtySegments(closing bool) (dirty []flushSegment) {
 // onlyEpochsDirty reports whether the epoch file is all that the log has to write. The caller holds mu.
 func (l *Log) onlyEpochsDirty() bool {
 	folderSynced := l.folder.isOnDisk() && !l.folder.hasUnsynced()
-	return l.epochs.isDirty() && folderSynced && len(l.dirtySegments(false)) == 0
+	return l.epochs.isDirty() && folderSynced && len(l.segments().dirty(false)) == 0
 }
 
 // runFlush syncs each segment's batches and indexes, writes the epoch file, and then syncs the folder and the

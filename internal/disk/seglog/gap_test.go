@@ -59,7 +59,9 @@ func TestPowerCutLeavesNoGapBeforeACheckpoint(t *testing.T) {
 					t.Fatalf("%s, seed %d: a gap from offset %d to %d", name, seed, next, s.base)
 				}
 				var err error
-				if next, err = l.endOffsetOfFile(logdir.SegmentName(s.base)+logdir.SuffixLog, s.base); err != nil {
+				files := folderCleanup{fs: l.dir.fs, folder: &l.folder}
+				name := logdir.SegmentName(s.base) + logdir.SuffixLog
+				if next, err = files.endOffsetOfFile(name, s.base); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -52,23 +52,32 @@ func (l *Log) DropMissingSegments(end batch.Offset, record func([]logdir.Range) 
 	if len(gone) == 0 {
 		return false, nil
 	}
-	if lost := l.offsetsOf(gone); len(lost) > 0 {
+	missing := missingSegments{log: l, gone: gone}
+	if lost := missing.lostOffsets(); len(lost) > 0 {
 		err = record(lost)
 	}
-	l.unlistSegments(gone)
+	missing.unlist()
 	if err == nil {
-		err = l.removeLeftovers(gone)
+		err = missing.removeLeftovers()
 	}
 	return true, l.wrapErr("drop missing segments", err)
 }
 
-// offsetsOf returns the gaps that some segments leave, without the deleted offsets. A gap begins after the
+// missingSegments takes sealed segments whose files are gone out of a log. Its user holds the log's flushMu
+// and mu.
+type missingSegments struct {
+	log  *Log
+	gone segmentList
+}
+
+// lostOffsets returns the gaps that the segments leave, without the deleted offsets. A gap begins after the
 // last batch before it, because a read of an offset that compaction has removed goes on in the next segment.
-func (l *Log) offsetsOf(gone []*segment) (gaps []logdir.Range) {
+func (m missingSegments) lostOffsets() (gaps []logdir.Range) {
+	l := m.log
 	segs := l.segments()
-	for _, s := range gone {
+	for _, s := range m.gone {
 		gap := l.segmentRange(s.base)
-		for i := floorSegment(segs, s.base) - 1; i >= 0 && !slices.Contains(gone, segs[i]); i-- {
+		for i := floorSegment(segs, s.base) - 1; i >= 0 && !slices.Contains(m.gone, segs[i]); i-- {
 			if gap.First = segs[i].endOfBatches(gap.First); gap.First > segs[i].base {
 				break
 			}
@@ -123,9 +132,10 @@ func (l *Log) segmentsWithoutFiles() (gone []*segment, err error) {
 	return gone, nil
 }
 
-// unlistSegments takes sealed segments out of the log in memory. The caller holds mu.
-func (l *Log) unlistSegments(gone []*segment) {
-	isGone := func(s *segment) bool { return slices.Contains(gone, s) }
+// unlist takes the segments out of the log in memory.
+func (m missingSegments) unlist() {
+	l := m.log
+	isGone := func(s *segment) bool { return slices.Contains(m.gone, s) }
 	kept := slices.DeleteFunc(slices.Clone(l.segments()), isGone)
 	if kept[0].base > l.LocalStart() {
 		l.PinLeaderStart() // The other replicas must not take the loss for a deletion.
@@ -134,7 +144,7 @@ func (l *Log) unlistSegments(gone []*segment) {
 	if l.Loaded() {
 		l.dropDeletedEpochs()
 	}
-	for _, s := range gone {
+	for _, s := range m.gone {
 		offsets := l.segmentRange(s.base)
 		l.holes.remove(func(h *HoleError) bool { return h.First >= offsets.First && h.First < offsets.Next })
 		s.removed.Store(true)
@@ -143,11 +153,12 @@ func (l *Log) unlistSegments(gone []*segment) {
 	l.queueForCheckpoint()
 }
 
-// removeLeftovers removes the files that are left of unlisted segments, as opening the log would. It keeps a
-// log file that has returned meanwhile. The caller holds flushMu and mu.
-func (l *Log) removeLeftovers(gone []*segment) (failures error) {
+// removeLeftovers removes the files that are left of the unlisted segments, as opening the log would. It
+// keeps a log file that has returned meanwhile.
+func (m missingSegments) removeLeftovers() (failures error) {
+	l := m.log
 	l.folder.markUnsynced(namesOfFiles)
-	for _, s := range gone {
+	for _, s := range m.gone {
 		s.closeFiles()
 		suffixes := []string{logdir.SuffixIndex, logdir.SuffixTimeIndex, logdir.SuffixTxnIndex}
 		if info, err := l.dir.fs.Stat(s.filePath(logdir.SuffixLog)); err == nil && info.Size() == 0 {
@@ -159,7 +170,7 @@ func (l *Log) removeLeftovers(gone []*segment) (failures error) {
 			}
 		}
 	}
-	if l.journal.marksAny(gone) {
+	if l.journal.marksAny(m.gone) {
 		failures = errors.Join(failures, l.removeJournalMarker())
 	}
 	return failures

@@ -15,9 +15,21 @@ import (
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
+// loader opens a log that is on disk, and reads its files. After a clean shutdown these are two jobs: one
+// loader lists the folder when the log is opened, and another reads the files when the log is first used.
+// After a crash, one loader does both, and recovers the log.
+//
+// It changes the log only before other goroutines can use it, or while it holds the log's mu.
+type loader struct {
+	log *Log
+	// recovery says which batches must be verified. openExisting chooses it from how the last run ended.
+	recovery recovery
+}
+
 // listFolder builds the lists of segments and snapshots from the names in the log's folder. It first cleans
 // up after deletions, truncations and segment swaps that a crash has interrupted. The caller holds mu.
-func (l *Log) listFolder() error {
+func (ld *loader) listFolder() error {
+	l := ld.log
 	ents, err := l.dir.fs.ReadDir(l.Path())
 	if err != nil {
 		return err
@@ -33,11 +45,12 @@ func (l *Log) listFolder() error {
 		l.damageHints = loadDamageHints(l.dir, l.filePath(logdir.FileDamageHints))
 	}
 	if slices.ContainsFunc(names, isTemporaryFile) {
-		if names, err = l.cleanUpTemporaryFiles(names); err != nil {
+		cleanup := folderCleanup{fs: l.dir.fs, folder: &l.folder}
+		if names, err = cleanup.run(names); err != nil {
 			return err
 		}
 	}
-	segs, err := l.segmentsFromNames(names)
+	segs, err := ld.segmentsFromNames(names)
 	if err != nil {
 		return err
 	}
@@ -68,8 +81,9 @@ func isSegment(name string) bool {
 
 // segmentsFromNames returns the segments that the sorted file names describe, and lists the snapshots. It
 // removes index files that have no log file.
-func (l *Log) segmentsFromNames(names []string) ([]*segment, error) {
-	segs := make([]*segment, 0, 1)
+func (ld *loader) segmentsFromNames(names []string) (segmentList, error) {
+	l := ld.log
+	segs := make(segmentList, 0, 1)
 	for _, name := range names {
 		if base, suffix, ok := logdir.ParseSegmentName(name); ok && suffix == logdir.SuffixLog {
 			segs = append(segs, newSegment(l, base))
@@ -121,11 +135,17 @@ func (l *Log) ensureLoadedLocked() error {
 	if l.life.isLoaded() {
 		return nil
 	}
-	if err := l.load(); err != nil {
+	ld := loader{log: l}
+	return ld.run()
+}
+
+// run loads the log and makes it usable. The caller holds the log's mu.
+func (ld *loader) run() error {
+	l := ld.log
+	if err := ld.load(); err != nil {
 		return l.wrapErr("load", err)
 	}
 	l.epochs.applyDeferred()
-	l.recovery = recovery{}
 	l.life.markLoaded()
 	l.queueForCheckpoint()
 	l.saveDamageHintsLocked()
@@ -145,17 +165,18 @@ func (l *Log) ensureLoadedLocked() error {
 //
 // Verified batches do not count as durable until a flush, so a startup after another crash verifies them
 // again.
-func (l *Log) load() error {
+func (ld *loader) load() error {
+	l := ld.log
 	if len(l.segments()) == 0 {
 		return nil
 	}
-	if err := l.loadEpochs(); err != nil {
+	if err := ld.loadEpochs(); err != nil {
 		return err
 	}
-	if err := l.discardUnusableTxnIndexes(); err != nil {
+	if err := ld.discardUnusableTxnIndexes(); err != nil {
 		return err
 	}
-	end, err := l.loadSegments()
+	end, err := ld.loadSegments()
 	if err != nil {
 		return err
 	}
@@ -166,12 +187,12 @@ func (l *Log) load() error {
 		if err := l.prepareReset(); err != nil {
 			return err
 		}
-		if err := l.renameToDamaged(l.segments()); err != nil {
+		if err := ld.renameToDamaged(l.segments()); err != nil {
 			return err
 		}
 		return l.reset(l.LocalStart(), nil)
 	}
-	if claimed := l.EndOffset(); l.recovery.mode == trustAll && claimed != end {
+	if claimed := l.EndOffset(); ld.recovery.mode == trustAll && claimed != end {
 		l.dir.warn("the log does not end at the offset that the clean shutdown recorded", "log", l.String(),
 			"end", end, "recordedEnd", claimed)
 	}
@@ -181,7 +202,7 @@ func (l *Log) load() error {
 	if l.CleanedOffset() > end {
 		l.compaction.setCleaned(l.LocalStart())
 	}
-	if err := l.reconcileDerivedFiles(); err != nil {
+	if err := ld.reconcileDerivedFiles(); err != nil {
 		return err
 	}
 	l.active().activate(l.dir.now(), l.cfg.Load(), end)
@@ -193,7 +214,8 @@ func (l *Log) load() error {
 
 // reconcileDerivedFiles makes the epochs, the producer snapshots and the transaction indexes agree with the
 // batches that were loaded.
-func (l *Log) reconcileDerivedFiles() error {
+func (ld *loader) reconcileDerivedFiles() error {
+	l := ld.log
 	end := l.EndOffset()
 	if end > 0 && end == l.LocalStart() {
 		// All records are deleted. An epoch that starts at the end offset is kept, because nothing else records the
@@ -207,8 +229,8 @@ func (l *Log) reconcileDerivedFiles() error {
 	// rebuilds the rest. The replay starts at the newest producer snapshot, so the snapshots after that offset
 	// are removed. A log without producers has nothing to replay.
 	trusted := end
-	if l.recovery.mode >= verifyBatches && l.spec.Producers != nil {
-		trusted = min(end, max(l.recovery.from, l.FirstSegmentBase()))
+	if ld.recovery.mode >= verifyBatches && l.spec.Producers != nil {
+		trusted = min(end, max(ld.recovery.from, l.FirstSegmentBase()))
 	}
 	if err := l.dropSnapshots(func(o batch.Offset) bool { return o > trusted }); err != nil {
 		return err
@@ -216,28 +238,28 @@ func (l *Log) reconcileDerivedFiles() error {
 	if l.dir.standalone { // Its epochs were just read from the batches, and it has no transactions.
 		return nil
 	}
-	if err := l.verifyEpochs(); err != nil || l.spec.Producers == nil {
+	if err := newEpochAudit(l).verify(); err != nil || l.spec.Producers == nil {
 		return err
 	}
-	return l.verifyTxnIndexes()
+	return ld.verifyTxnIndexes()
 }
 
 // discardUnusableTxnIndexes makes the owner replay from the first segment whose transaction index is corrupt
 // or may be lost. The index may be lost if the segment has neither that file nor its offset index, as when
 // all index files were deleted by hand. The replay is forced by removing the producer snapshots after that
 // segment's base offset.
-func (l *Log) discardUnusableTxnIndexes() error {
-	for _, s := range l.segments() {
+func (ld *loader) discardUnusableTxnIndexes() error {
+	for _, s := range ld.log.segments() {
 		lost := !s.txn.fileExists && !s.foundIndexes.offset
 		_, err := s.txn.load(s)
 		s.txn.setEntries(nil, false)
 		if err != nil && !errors.Is(err, ErrCorrupt) {
 			return err
 		}
-		if l.spec.Producers == nil || err == nil && !lost {
+		if ld.log.spec.Producers == nil || err == nil && !lost {
 			continue
 		}
-		if err := l.discardTxnIndex(s); err != nil {
+		if err := ld.discardTxnIndex(s); err != nil {
 			return err
 		}
 	}
@@ -247,7 +269,8 @@ func (l *Log) discardUnusableTxnIndexes() error {
 // loadEpochs reads the leader epoch file, and rebuilds the epochs from the batches if the file is missing or
 // corrupt. A standalone log is always scanned in full, and takes its epochs from that scan. Its flushes
 // therefore skip the epoch file, except for the flush in Close.
-func (l *Log) loadEpochs() error {
+func (ld *loader) loadEpochs() error {
+	l := ld.log
 	b, err := vfs.ReadFile(l.dir.fs, l.filePath(logdir.FileEpochs))
 	if errors.Is(err, syscall.EIO) && !l.Tiered() && !l.spec.topicConfigUnknown { // The batches have all epochs.
 		b = nil
@@ -266,7 +289,7 @@ func (l *Log) loadEpochs() error {
 	}
 	l.epochs.restore(es)
 	if len(es) == 0 && l.RecoveryPoint() > l.LocalStart() {
-		return l.rebuildSyncedEpochs()
+		return newEpochAudit(l).rebuildSynced()
 	}
 	return nil
 }
@@ -274,13 +297,14 @@ func (l *Log) loadEpochs() error {
 // loadSegments returns the end of the log. It scans the active segment, any segment that lacks an index file,
 // and the segments that need recovery. Of the other segments it reads only the file sizes. If a power loss
 // has left a sealed segment short, the log ends there, and the later segments become .damaged files.
-func (l *Log) loadSegments() (end batch.Offset, err error) {
+func (ld *loader) loadSegments() (end batch.Offset, err error) {
+	l := ld.log
 	segs := l.segments()
 	for i, s := range segs {
 		sealed := i+1 < len(segs)
 		// A segment that ends at the recovery point may have been sealed after the flush, with unsynced indexes, so
 		// it is scanned too.
-		if sealed && !l.recovery.covers(segs[i+1].base) && s.foundIndexes.complete() {
+		if sealed && !ld.recovery.covers(segs[i+1].base) && s.foundIndexes.complete() {
 			if err := s.loadSizes(); err != nil {
 				return 0, err
 			}
@@ -291,20 +315,21 @@ func (l *Log) loadSegments() (end batch.Offset, err error) {
 		if sealed {
 			next = segs[i+1].base
 		}
-		end, untruncated, err = l.scanSegment(s, l.recovery, l.recovery, next)
+		end, untruncated, err = s.scan(ld.recovery, ld.recovery, next)
 		if err != nil {
 			return 0, err
 		}
 		// A power loss can also end a segment early at a batch boundary, which leaves a gap and no invalid bytes.
-		if sealed && end < next && l.mayBeUnsynced(end) && (!untruncated || !l.compactionExplainsGap(end)) {
+		mayHaveLostEnd := sealed && end < next && ld.recovery.mayBeUnsynced(end)
+		if mayHaveLostEnd && (!untruncated || !l.compactionExplainsGap(end)) {
 			l.dir.opts.Logger.Error("a power loss left a segment incomplete: the log now ends there, and later segments are kept as *.damaged files",
 				"log", l.String(), "laterSegments", len(segs)-i-1, "end", end)
 			l.recordShortening()
 			kept := segs[: i+1 : i+1]
 			l.segs.Store(&kept)
-			return end, l.renameToDamaged(segs[i+1:])
+			return end, ld.renameToDamaged(segs[i+1:])
 		}
-		if sealed && end < next && l.mayBeUnsynced(end) && l.spec.topicConfigUnknown && l.CleanedOffset() < 0 {
+		if mayHaveLostEnd && l.spec.topicConfigUnknown && l.CleanedOffset() < 0 {
 			return 0, errAmbiguousGap
 		}
 		if sealed {

@@ -73,11 +73,11 @@ type Log struct {
 	cfg  atomic.Pointer[Config] // replaced by SetConfig
 
 	// The batches.
-	segs       atomic.Pointer[[]*segment] // sorted by base offset; each change publishes a new list
-	start      logStart                   // the first readable offset, and the leader's start
-	end        logEnd                     // the next offset, and what may lie beyond it on disk
-	compaction compactionState            // the cleaned offset, and the rewrite under way
-	holes      holeSet                    // the damage that is known
+	segs       atomic.Pointer[segmentList] // each change publishes a new list
+	start      logStart                    // the first readable offset, and the leader's start
+	end        logEnd                      // the next offset, and what may lie beyond it on disk
+	compaction compactionState             // the cleaned offset, and the rewrite under way
+	holes      holeSet                     // the damage that is known
 
 	// The files that are derived from the batches.
 	epochs      epochCache        // the leader epochs and their file
@@ -98,8 +98,6 @@ type Log struct {
 	flushMu sync.Mutex
 	// mu is held for every change to the log.
 	mu sync.Mutex
-
-	recovery recovery // what load has to verify
 }
 
 func newLog(d *Dir, s Spec, name string) *Log {
@@ -108,7 +106,7 @@ func newLog(d *Dir, s Spec, name string) *Log {
 	l.cfg.Store(&l.spec.Config)
 	l.compaction.setCleaned(NoOffset)
 	l.queued.Store(true) // Dir.open pushes it, so that no checkpoint visits a log that may yet fail to open.
-	l.segs.Store(new([]*segment))
+	l.segs.Store(new(segmentList))
 	return l
 }
 
@@ -156,7 +154,11 @@ func (l *Log) EndOffset() batch.Offset { return l.end.offset() }
 // RecoveryPoint returns the offset before which all batches are durable.
 func (l *Log) RecoveryPoint() batch.Offset { return l.flushes.recoveryPoint() }
 
-func (l *Log) segments() []*segment { return *l.segs.Load() }
+// segmentList holds segments of one log, sorted by base offset. A list that a log has published is never
+// changed, so readers need no lock. It is empty before the log's first append.
+type segmentList []*segment
+
+func (l *Log) segments() segmentList { return *l.segs.Load() }
 
 // active returns the segment that takes appends, or nil if the log has no segment yet.
 func (l *Log) active() *segment {

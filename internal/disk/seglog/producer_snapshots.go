@@ -125,10 +125,10 @@ func (l *Log) writeSnapshot(o batch.Offset, b []byte) error {
 	if l.snapshots.has(o) {
 		return nil
 	}
-	if err := l.writeTxnIndexes(); err != nil {
+	if err := l.segments().writeTxnIndexes(); err != nil {
 		return err
 	}
-	if err := l.syncLateAborts(); err != nil {
+	if err := l.segments().syncLateAborts(); err != nil {
 		return l.failOnSyncError(err)
 	}
 	l.folder.markUnsynced(namesOfFiles)

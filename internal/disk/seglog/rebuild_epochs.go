@@ -7,23 +7,38 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// rebuildSyncedEpochs reads the epochs from the batch headers before the recovery point. The scan during
+// epochAudit compares a log's epoch cache with the headers of its batches, and rebuilds the cache from them.
+// It is valid only while its creator holds the log's mu, and changes nothing else.
+type epochAudit struct {
+	log        *Log
+	epochs     *epochCache
+	segs       segmentList
+	start, end batch.Offset // the log's LocalStart and EndOffset
+}
+
+func newEpochAudit(l *Log) epochAudit {
+	return epochAudit{
+		log: l, epochs: &l.epochs, start: l.LocalStart(), end: l.EndOffset(), segs: l.segments(),
+	}
+}
+
+// rebuildSynced reads the epochs from the batch headers before the recovery point. The scan during
 // recovery adds the epochs of the later batches.
-func (l *Log) rebuildSyncedEpochs() error {
-	return l.visitEpochs(func(hd *segscan.Header) {
-		if hd.Last < l.RecoveryPoint() && hd.Epoch > l.epochs.latest() {
-			l.epochs.assign(hd.Epoch, hd.Base)
+func (a epochAudit) rebuildSynced() error {
+	return a.segs.visitEpochs(func(hd *segscan.Header) {
+		if hd.Last < a.log.RecoveryPoint() && hd.Epoch > a.epochs.latest() {
+			a.epochs.assign(hd.Epoch, hd.Base)
 		}
 	})
 }
 
-// rebuildAllEpochs replaces the epochs with those in all batch headers. No checksum covers a batch's epoch,
+// rebuildAll replaces the epochs with those in all batch headers. No checksum covers a batch's epoch,
 // so two kinds of batches are ignored as damaged: a batch whose epoch is later than epochLimit, and a batch
 // whose epoch is later than the next batch's and is not confirmed by the epoch file.
-func (l *Log) rebuildAllEpochs() error {
+func (a epochAudit) rebuildAll() error {
 	var rebuilt epochCache
 	previous := EpochEntry{Epoch: NoEpoch}
-	maxEpoch, err := l.epochLimit()
+	maxEpoch, err := a.epochLimit()
 	if err != nil {
 		return err
 	}
@@ -31,13 +46,13 @@ func (l *Log) rebuildAllEpochs() error {
 	// epoch is damaged. The next batch then becomes the previous one.
 	acceptPrevious := func(next EpochEntry) {
 		outlier := previous.Epoch > next.Epoch && next.Epoch >= rebuilt.latest() &&
-			previous.Epoch != l.epochs.epochAt(previous.Start)
+			previous.Epoch != a.epochs.epochAt(previous.Start)
 		if previous.Epoch > rebuilt.latest() && !outlier {
 			rebuilt.assign(previous.Epoch, previous.Start)
 		}
 		previous = next
 	}
-	err = l.visitEpochs(func(hd *segscan.Header) {
+	err = a.segs.visitEpochs(func(hd *segscan.Header) {
 		if hd.Epoch <= maxEpoch {
 			acceptPrevious(EpochEntry{Epoch: hd.Epoch, Start: hd.Base})
 		}
@@ -46,24 +61,24 @@ func (l *Log) rebuildAllEpochs() error {
 		return err
 	}
 	acceptPrevious(EpochEntry{Epoch: maxEpoch})
-	rebuilt.truncateStart(l.LocalStart())
-	l.epochs.set(rebuilt.entries())
-	l.queueForCheckpoint()
+	rebuilt.truncateStart(a.start)
+	a.epochs.set(rebuilt.entries())
+	a.log.queueForCheckpoint()
 	return nil
 }
 
 // epochLimit returns the latest epoch that the log can have. If at most one batch contradicts the epoch file,
 // the result is the file's latest epoch, because one damaged batch is more likely than an outdated file.
 // Otherwise it is the later of that epoch and the last batch's epoch.
-func (l *Log) epochLimit() (batch.Epoch, error) {
-	latest := l.epochs.latest()
+func (a epochAudit) epochLimit() (batch.Epoch, error) {
+	latest := a.epochs.latest()
 	if latest == NoEpoch {
 		return math.MaxInt32, nil
 	}
 	contradictions, last := 0, NoEpoch
-	err := l.visitEpochs(func(hd *segscan.Header) {
+	err := a.segs.visitEpochs(func(hd *segscan.Header) {
 		last = hd.Epoch
-		if hd.Last >= l.LocalStart() && last != l.epochs.epochAt(hd.Last) {
+		if hd.Last >= a.start && last != a.epochs.epochAt(hd.Last) {
 			contradictions++
 		}
 	})
@@ -74,8 +89,8 @@ func (l *Log) epochLimit() (batch.Epoch, error) {
 }
 
 // visitEpochs calls fn with the header of every readable batch that has a leader epoch.
-func (l *Log) visitEpochs(fn func(*segscan.Header)) error {
-	for _, s := range l.segments() {
+func (segs segmentList) visitEpochs(fn func(*segscan.Header)) error {
+	for _, s := range segs {
 		if err := s.visitEpochs(fn); err != nil {
 			return err
 		}

@@ -15,6 +15,7 @@ import (
 type segmentRecovery struct {
 	segmentReader
 	log         *Log
+	recovery    recovery                   // what a startup has to verify; zero once the log is loaded
 	offsetLimit batch.Offset               // the next segment's base, the log's end, or segscan.NoLimit
 	verifies    func(*segscan.Header) bool // selects the batches whose checksums are verified
 
@@ -62,7 +63,7 @@ func (c *segmentRecovery) run() error {
 func (c *segmentRecovery) limitFor(b *segscan.Header) batch.Offset {
 	isLast := c.offsetLimit == segscan.NoLimit && b.EndPos() == c.Size
 	// Without a gap, the batch would end exactly where the clean shutdown recorded the end of the log.
-	if isLast && c.log.recovery.mode == trustAll && c.End+b.Offsets() == c.log.EndOffset() {
+	if isLast && c.recovery.mode == trustAll && c.End+b.Offsets() == c.log.EndOffset() {
 		return c.log.EndOffset()
 	}
 	// An append rolls the log before an offset exceeds the range of the indexes.
@@ -81,7 +82,7 @@ func (c *segmentRecovery) canHold(o batch.Offset) bool {
 func (c *segmentRecovery) accept(b *segscan.Header) {
 	c.seg.correctDamagedTimestamp(c.file, b)
 	c.seg.indexBatch(b, c.log.cfg.Load().IndexIntervalBytes)
-	c.log.recoverEpoch(b)
+	c.recoverEpoch(b)
 	c.Pos, c.End = b.EndPos(), b.Last+1
 }
 
@@ -107,23 +108,22 @@ func (c *segmentRecovery) logUnexpectedGap() {
 // recoverEpoch records the epoch of a scanned batch if the epoch file may lack it. No checksum covers the
 // epoch in a batch's header. So the batch's epoch is ignored where the epoch file is known to be complete:
 // before the recovery point, and once the log is loaded.
-func (l *Log) recoverEpoch(b *segscan.Header) {
-	if l.recovery.covers(b.Last) && b.Epoch > l.epochs.latest() {
-		l.epochs.assign(b.Epoch, b.Base)
+func (c *segmentRecovery) recoverEpoch(b *segscan.Header) {
+	if c.recovery.covers(b.Last) && b.Epoch > c.log.epochs.latest() {
+		c.log.epochs.assign(b.Epoch, b.Base)
 	}
 }
 
-// scanSegment rebuilds the index entries that indexes covers, adds the missing ones, and verifies the
+// scan rebuilds the index entries that indexes covers, adds the missing ones, and verifies the
 // checksums that batches covers. It returns the offset after the last batch, and false if it truncated the
 // segment. nextBase is the next segment's base offset, or MaxInt64.
-func (l *Log) scanSegment(s *segment, indexes, batches recovery, nextBase batch.Offset) (
-	batch.Offset, bool, error,
-) {
+func (s *segment) scan(indexes, batches recovery, nextBase batch.Offset) (batch.Offset, bool, error) {
 	c, err := s.startRecovery(nextBase)
 	if err != nil {
 		return 0, false, err
 	}
 	defer c.close()
+	c.recovery = batches
 	info, err := c.file.Stat()
 	if err != nil {
 		return 0, false, err
@@ -139,7 +139,7 @@ func (l *Log) scanSegment(s *segment, indexes, batches recovery, nextBase batch.
 	c.verifies = func(b *segscan.Header) bool { return batches.covers(b.Last) }
 	if batches.mode == verifyTails {
 		c.verifies = func(b *segscan.Header) bool { return b.Pos >= c.Size-tailVerifyBytes }
-		if err := l.findUnsavedEpochs(s, c.file); err != nil {
+		if err := c.findUnsavedEpochs(); err != nil {
 			return 0, false, err
 		}
 	}
@@ -169,7 +169,7 @@ func (c *segmentRecovery) truncateTail() error {
 	if err := c.checkSafeToTruncate(); err != nil {
 		return err
 	}
-	if err := l.saveTailAsDamagedFile(c.file, s, c.Pos); err != nil {
+	if err := c.saveTailAsDamagedFile(); err != nil {
 		return err
 	}
 	l.recordShortening()

@@ -66,7 +66,7 @@ func (r *Replacement) complete(end batch.Offset) error {
 		r.inheritStartAndEpochs()
 	}
 	l.dropDeletedEpochs()
-	err := errors.Join(l.correctEpochs(), r.writeSnapshot())
+	err := errors.Join(newEpochAudit(l).verifyAfterRepair(), r.writeSnapshot())
 	l.mu.Unlock()
 	return errors.Join(err, r.Sync())
 }

@@ -170,9 +170,9 @@ func (l *Log) DeleteProducerSnapshots() error {
 
 // renameOldestSegments drops the first n of segs. A power loss can bring them back until the folder is
 // synced. Until then their snapshots are kept, and checkpoints list the start offset that hides them.
-func (l *Log) renameOldestSegments(segs []*segment, n int) error {
+func (l *Log) renameOldestSegments(segs segmentList, n int) error {
 	for _, s := range segs[:n] {
-		if err := l.deleteSegmentFiles(s, false); err != nil {
+		if err := s.deleteFiles(false); err != nil {
 			return err
 		}
 	}
@@ -258,10 +258,11 @@ func (l *Log) canSkipRetention(now int64) (bool, error) {
 	return !old, err
 }
 
-// deleteSegmentFiles removes a segment's files at once if immediately is set. Otherwise it renames them to
+// deleteFiles removes the segment's files at once if immediately is set. Otherwise it renames them to
 // .deleted, and they are removed after file.delete.delay.ms, because a reader that has just found the segment
-// may still open them. It does not sync the folder. The caller holds mu.
-func (l *Log) deleteSegmentFiles(s *segment, immediately bool) error {
+// may still open them. It does not sync the folder. The caller holds the log's mu.
+func (s *segment) deleteFiles(immediately bool) error {
+	l := s.log
 	l.folder.markUnsynced(namesOfFiles)
 	fsys := l.dir.fs
 	suffixes := logdir.SegmentSuffixes
@@ -283,7 +284,7 @@ func (l *Log) deleteSegmentFiles(s *segment, immediately bool) error {
 			continue
 		}
 		if vfs.IsFull(err) { // The longer name needs another block of the directory.
-			return l.deleteSegmentFiles(s, true)
+			return s.deleteFiles(true)
 		}
 		if err != nil {
 			return err
@@ -298,11 +299,11 @@ func (l *Log) deleteSegmentFiles(s *segment, immediately bool) error {
 	return nil
 }
 
-// deleteSegmentsNow removes segments without a delay. It removes the newest first, so that a crash leaves the
+// deleteNow removes the segments without a delay. It removes the newest first, so that a crash leaves the
 // older segments without a gap between them.
-func (l *Log) deleteSegmentsNow(segs []*segment) error {
+func (segs segmentList) deleteNow() error {
 	for _, s := range slices.Backward(segs) {
-		if err := l.deleteSegmentFiles(s, true); err != nil {
+		if err := s.deleteFiles(true); err != nil {
 			return err
 		}
 	}

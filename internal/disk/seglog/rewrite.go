@@ -23,8 +23,8 @@ var ErrChanged = errors.New("the log changed during the operation")
 // Finish or Discard.
 type Rewriting struct {
 	c          *Cleaning
-	oldSegs    []*segment
-	newSegs    []*segment
+	oldSegs    segmentList
+	newSegs    segmentList
 	nextOffset batch.Offset // the offset after the last appended batch
 	buf        []byte       // batches that are not written yet
 	pos        int64        // the position of buf in the last new segment
@@ -239,7 +239,7 @@ func (w *Rewriting) Finish() error {
 // The folder is not synced between the steps, so the steps rely on renames within a folder reaching the disk
 // in order. A reader that needs to open one of the files waits, and then finds it under its new name. After
 // an error, another call continues where this one stopped.
-func (w *Rewriting) swapSegments(next []*segment) error {
+func (w *Rewriting) swapSegments(next segmentList) error {
 	l := w.c.log
 	all := slices.Concat(w.oldSegs, w.newSegs)
 	for _, s := range all {
@@ -284,7 +284,7 @@ func (w *Rewriting) swapSegments(next []*segment) error {
 
 // dropSnapshots removes the producer snapshots at the old segments' base offsets, unless a segment in next
 // starts there.
-func (w *Rewriting) dropSnapshots(next []*segment) error {
+func (w *Rewriting) dropSnapshots(next segmentList) error {
 	return w.c.log.dropSnapshots(func(o batch.Offset) bool {
 		has := func(s *segment) bool { return s.base == o }
 		return slices.ContainsFunc(w.oldSegs, has) && !slices.ContainsFunc(next, has)

@@ -68,7 +68,7 @@ func (l *Log) spliceInPlace(hole *HoleError, entries []byte) (needsReplay bool, 
 		return needsReplay, l.failOnSyncError(err)
 	}
 	l.holes.remove(func(h *HoleError) bool { return h == hole || h.Next <= l.LocalStart() })
-	return needsReplay, l.correctEpochs()
+	return needsReplay, newEpochAudit(l).verifyAfterRepair()
 }
 
 // Positions in a batch's header. The checksum covers all that follows it.
@@ -124,13 +124,13 @@ func (x *txnIndex) dropMarkersIn(s *segment, hole *HoleError) error {
 	return x.rewrite(s, slices.DeleteFunc(slices.Clone(all), inHole))
 }
 
-// correctEpochs verifies the epochs after a splice. If an epoch began inside the hole and was not yet in the
-// epoch file, recovery has missed that epoch or recorded too late a start for it. The caller holds mu.
-func (l *Log) correctEpochs() error {
-	before := l.epochs.entries()
-	err := l.verifyEpochs()
-	if n := len(before); n > 0 && before[n-1].Start == l.EndOffset() { // A leader's epoch may have no batch yet.
-		l.epochs.assign(before[n-1].Epoch, before[n-1].Start)
+// verifyAfterRepair verifies the epochs after a splice. If an epoch began inside the hole and was not yet in
+// the epoch file, recovery has missed that epoch or recorded too late a start for it.
+func (a epochAudit) verifyAfterRepair() error {
+	before := a.epochs.entries()
+	err := a.verify()
+	if n := len(before); n > 0 && before[n-1].Start == a.end { // A leader's epoch may have no batch yet.
+		a.epochs.assign(before[n-1].Epoch, before[n-1].Start)
 	}
 	return err
 }

@@ -8,15 +8,23 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/disk/segscan"
+	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
-// cleanUpTemporaryFiles removes .deleted and .cleaned files, completes committed segment swaps, and returns
+// folderCleanup completes or undoes the deletions, truncations and segment swaps that a crash has
+// interrupted. It works on the files alone, before the log has any segments in memory.
+type folderCleanup struct {
+	fs     vfs.FS
+	folder *logFolder
+}
+
+// run removes .deleted and .cleaned files, completes committed segment swaps, and returns
 // the remaining names. A .swap file is committed unless a .cleaned file with the same or a lower base offset
 // exists. See Rewriting.swapSegments.
-func (l *Log) cleanUpTemporaryFiles(names []string) ([]string, error) {
-	if err := l.revokeOutdatedSwap(names); err != nil {
+func (c folderCleanup) run(names []string) ([]string, error) {
+	if err := c.revokeOutdatedSwap(names); err != nil {
 		return nil, err
 	}
 	firstCleaned := batch.Offset(math.MaxInt64)
@@ -40,29 +48,29 @@ func (l *Log) cleanUpTemporaryFiles(names []string) ([]string, error) {
 			leftovers = append(leftovers, name)
 		}
 	}
-	lo, hi, err := l.swapRange(keep, swaps)
+	lo, hi, err := c.swapRange(keep, swaps)
 	if err != nil {
 		return nil, err
 	}
 	// As in Apache Kafka, the .cleaned files go last. A .swap file that outlived them would count as committed.
 	for _, name := range slices.Concat(uncommitted, leftovers) {
-		if err := l.syncInterruptedTruncation(name); err != nil {
+		if err := c.syncInterruptedTruncation(name); err != nil {
 			return nil, err
 		}
-		if err := l.dir.fs.Remove(l.filePath(name)); err != nil {
+		if err := c.fs.Remove(c.folder.file(name)); err != nil {
 			return nil, err
 		}
 	}
 	if len(swaps) == 0 {
 		return keep, nil
 	}
-	return l.finishSwaps(keep, swaps, lo, hi)
+	return c.finishSwaps(keep, swaps, lo, hi)
 }
 
 // revokeOutdatedSwap renames the first .swap segment back to .cleaned, on disk and in names, if a segment
 // covers more than it does. Either the swap has not removed any old segment yet, or it is left from an
 // earlier pass of a copy, and would replace the result of a later compaction.
-func (l *Log) revokeOutdatedSwap(names []string) error {
+func (c folderCleanup) revokeOutdatedSwap(names []string) error {
 	i := slices.IndexFunc(names, func(name string) bool {
 		return isTemporaryFile(name) && strings.HasSuffix(name, logdir.SuffixLog+logdir.SuffixSwap)
 	})
@@ -71,14 +79,14 @@ func (l *Log) revokeOutdatedSwap(names []string) error {
 		return nil
 	}
 	swapBase, _, _ := logdir.ParseSegmentName(names[i])
-	swapEnd, swapErr := l.endOffsetOfFile(names[i], swapBase)
-	end, err := l.endOffsetOfFile(logdir.SegmentName(base)+logdir.SuffixLog, base)
+	swapEnd, swapErr := c.endOffsetOfFile(names[i], swapBase)
+	end, err := c.endOffsetOfFile(logdir.SegmentName(base)+logdir.SuffixLog, base)
 	if err := errors.Join(swapErr, err); err != nil || end <= swapEnd {
 		return err
 	}
 	swap := names[i]
 	names[i] = logdir.SegmentName(swapBase) + logdir.SuffixLog + logdir.SuffixSwap + logdir.SuffixCleaned
-	return l.dir.fs.Rename(l.filePath(swap), l.filePath(names[i]))
+	return c.fs.Rename(c.folder.file(swap), c.folder.file(names[i]))
 }
 
 // swapRange returns the offsets [lo, hi) that the committed .swap files span. swaps are their names, and keep
@@ -86,14 +94,14 @@ func (l *Log) revokeOutdatedSwap(names []string) error {
 //
 // The files are trusted, as in Apache Kafka. If damage has raised the last base offset, but not past the
 // active segment, the segments in between are deleted. That takes a crash during the swap as well.
-func (l *Log) swapRange(keep, swaps []string) (lo, hi batch.Offset, _ error) {
+func (c folderCleanup) swapRange(keep, swaps []string) (lo, hi batch.Offset, _ error) {
 	lo, hi = math.MaxInt64, -1
 	for _, name := range swaps {
 		base, suffix, _ := logdir.ParseSegmentName(name)
 		if suffix != logdir.SuffixLog+logdir.SuffixSwap {
 			continue
 		}
-		end, err := l.endOffsetOfFile(name, base)
+		end, err := c.endOffsetOfFile(name, base)
 		if err != nil {
 			return 0, 0, err
 		}
@@ -101,22 +109,23 @@ func (l *Log) swapRange(keep, swaps []string) (lo, hi batch.Offset, _ error) {
 	}
 	// No checksum covers a batch's base offset. But no swap merges the active segment into an earlier one.
 	if active := lastSegmentBase(keep); lo < active && active < hi {
+		swap := c.folder.file(logdir.SegmentName(lo) + logdir.SuffixLog + logdir.SuffixSwap)
 		return 0, 0, fmt.Errorf("%s: %w: an interrupted compaction claims the offsets up to %d, but the active segment starts at %d",
-			l.filePath(logdir.SegmentName(lo)+logdir.SuffixLog+logdir.SuffixSwap), ErrCorrupt, hi-1, active)
+			swap, ErrCorrupt, hi-1, active)
 	}
 	return lo, hi, nil
 }
 
 // finishSwaps completes a committed segment swap. It removes the segments that start in its swapRange,
 // renames the .swap files to their final names, and syncs the folder. It returns the resulting names.
-func (l *Log) finishSwaps(keep, swaps []string, lo, hi batch.Offset) ([]string, error) {
+func (c folderCleanup) finishSwaps(keep, swaps []string, lo, hi batch.Offset) ([]string, error) {
 	replaced := func(name string) bool {
 		base, suffix, ok := logdir.ParseSegmentName(name)
 		return ok && suffix != logdir.SuffixSnapshot && base >= lo && base < hi
 	}
 	for _, name := range keep {
 		if replaced(name) {
-			if err := l.dir.fs.Remove(l.filePath(name)); err != nil {
+			if err := c.fs.Remove(c.folder.file(name)); err != nil {
 				return nil, err
 			}
 		}
@@ -124,7 +133,7 @@ func (l *Log) finishSwaps(keep, swaps []string, lo, hi batch.Offset) ([]string, 
 	keep = slices.DeleteFunc(keep, replaced)
 	for _, name := range swaps {
 		to := strings.TrimSuffix(name, logdir.SuffixSwap)
-		if err := l.dir.fs.Rename(l.filePath(name), l.filePath(to)); err != nil {
+		if err := c.fs.Rename(c.folder.file(name), c.folder.file(to)); err != nil {
 			return nil, err
 		}
 		keep = append(keep, to)
@@ -133,7 +142,7 @@ func (l *Log) finishSwaps(keep, swaps []string, lo, hi batch.Offset) ([]string, 
 	// An empty .swap segment spans no offsets, so the old file of its name was not dropped from keep. That name
 	// is now listed twice.
 	keep = slices.Compact(keep)
-	return keep, l.dir.fs.SyncDir(l.Path())
+	return keep, c.fs.SyncDir(c.folder.path())
 }
 
 // lastSegmentBase returns the base offset of the last segment in the sorted file names, or NoOffset.
@@ -147,8 +156,8 @@ func lastSegmentBase(names []string) batch.Offset {
 }
 
 // endOffsetOfFile returns the offset after the last batch of a log file, or base if the file is empty.
-func (l *Log) endOffsetOfFile(name string, base batch.Offset) (batch.Offset, error) {
-	f, err := l.dir.fs.OpenFile(l.filePath(name), 0, 0)
+func (c folderCleanup) endOffsetOfFile(name string, base batch.Offset) (batch.Offset, error) {
+	f, err := c.fs.OpenFile(c.folder.file(name), 0, 0)
 	if err != nil {
 		return 0, err
 	}

@@ -40,8 +40,8 @@ func (l *Log) dropDeletedEpochs() {
 // assumedLogStart returns the log start for a tiered log that the checkpoint does not list. The result is the
 // start of the first leader epoch, or 0. A result that is too low is the safer error, since one that is too
 // high would have remote segments deleted. Only transient errors are returned.
-func (l *Log) assumedLogStart() (batch.Offset, error) {
-	b, err := vfs.ReadFile(l.dir.fs, l.filePath(logdir.FileEpochs))
+func (ld *loader) assumedLogStart() (batch.Offset, error) {
+	b, err := vfs.ReadFile(ld.log.dir.fs, ld.log.filePath(logdir.FileEpochs))
 	if vfs.IsTransient(err) {
 		return 0, err
 	}

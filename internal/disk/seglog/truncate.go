@@ -64,8 +64,8 @@ func (l *Log) completeOnDisk(change func() error) error {
 //
 // The epoch file and the high watermark checkpoint may still name later offsets. invalidateBeyondEnd corrects
 // them before the next append.
-func (l *Log) truncateFiles(segs []*segment, i int, pos int64, o batch.Offset) error {
-	if err := l.writeTxnIndexes(); err != nil {
+func (l *Log) truncateFiles(segs segmentList, i int, pos int64, o batch.Offset) error {
+	if err := l.segments().writeTxnIndexes(); err != nil {
 		return err
 	}
 	if err := l.invalidateFrom(o); err != nil {
@@ -79,7 +79,7 @@ func (l *Log) truncateFiles(segs []*segment, i int, pos int64, o batch.Offset) e
 		return err
 	}
 	defer h.Release()
-	if err := l.deleteSegmentsNow(segs[i+1:]); err != nil {
+	if err := segs[i+1:].deleteNow(); err != nil {
 		return err
 	}
 	if len(segs) > i+1 {
@@ -99,7 +99,7 @@ func (l *Log) truncateFiles(segs []*segment, i int, pos int64, o batch.Offset) e
 	if err := s.truncateAndSync(h, pos); err != nil {
 		return err
 	}
-	if _, _, err := l.scanSegment(s, recovery{verifyBatches, o}, recovery{}, math.MaxInt64); err != nil {
+	if _, _, err := s.scan(recovery{verifyBatches, o}, recovery{}, math.MaxInt64); err != nil {
 		return err
 	}
 	// Flushes do not sync the indexes of an active segment, so a power loss would bring the old entries back.
@@ -140,12 +140,12 @@ func (s *segment) truncateAndSync(h *handle, size int64) error {
 
 // syncInterruptedTruncation syncs a segment's log file if name is the marker file that an interrupted
 // truncateAndSync has left for that segment.
-func (l *Log) syncInterruptedTruncation(name string) error {
+func (c folderCleanup) syncInterruptedTruncation(name string) error {
 	base, suffix, _ := logdir.ParseSegmentName(name)
 	if suffix != suffixTruncating {
 		return nil
 	}
-	return l.folder.syncFile(l.dir.fs, logdir.SegmentName(base)+logdir.SuffixLog)
+	return c.folder.syncFile(c.fs, logdir.SegmentName(base)+logdir.SuffixLog)
 }
 
 // lowerEnd sets the end offset to o in memory, and lowers all state that must not be ahead of it. The caller
@@ -206,7 +206,7 @@ func (l *Log) reset(o batch.Offset, prefix *RemotePrefix) error {
 		return err
 	}
 	// While the log has no segments, a checkpoint that is written keeps the log's previous entries.
-	l.segs.Store(new([]*segment))
+	l.segs.Store(new(segmentList))
 	l.start.forgetDurable()
 	l.lowerEnd(o)
 	l.flushes.restartAt(o)
@@ -239,9 +239,9 @@ func createMarker(fsys vfs.FS, path string) error {
 }
 
 // resetFiles performs steps 3 to 6 of reset. segs are the old segments.
-func (l *Log) resetFiles(segs []*segment, o batch.Offset, prefix *RemotePrefix) error {
+func (l *Log) resetFiles(segs segmentList, o batch.Offset, prefix *RemotePrefix) error {
 	if l.active() == nil { // Otherwise this repeats an attempt that failed near its end.
-		if err := l.deleteSegmentsNow(segs); err != nil {
+		if err := segs.deleteNow(); err != nil {
 			return err
 		}
 	}

@@ -218,8 +218,8 @@ func (x *txnIndex) sync(s *segment) error {
 
 // writeTxnIndexes writes the entries that AppendAborted failed to write. It must succeed before a producer
 // snapshot is written, because the replay after a restart finds only the aborts after the newest snapshot.
-func (l *Log) writeTxnIndexes() error {
-	for _, s := range l.segments() {
+func (segs segmentList) writeTxnIndexes() error {
+	for _, s := range segs {
 		s.txn.mu.Lock()
 		err := s.txn.writePending(s)
 		s.txn.mu.Unlock()
@@ -233,16 +233,16 @@ func (l *Log) writeTxnIndexes() error {
 // syncLateAborts syncs the transaction index entries that were added after a flush had already covered their
 // abort markers, which can happen during a replay. It must succeed before a producer snapshot is written:
 // recovery trusts a snapshot at the recovery point, and would never find those aborts again. The caller holds
-// mu.
-func (l *Log) syncLateAborts() error {
-	for _, s := range l.segments() {
+// the log's mu.
+func (segs segmentList) syncLateAborts() error {
+	for _, s := range segs {
 		if !s.txn.hasLateAborts {
 			continue
 		}
 		s.txn.mu.Lock()
 		s.txn.dirty = true // A flush that is still running may have cleared it.
 		s.txn.mu.Unlock()
-		if err := errors.Join(s.txn.sync(s), l.dir.fs.SyncDir(l.Path())); err != nil {
+		if err := errors.Join(s.txn.sync(s), s.fs().SyncDir(s.log.Path())); err != nil {
 			return err
 		}
 		s.txn.hasLateAborts = false

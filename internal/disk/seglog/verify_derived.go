@@ -26,17 +26,17 @@ func ignoreDamage(err error) error {
 	return err
 }
 
-// verifyEpochs checks that the first and the last batch of each epoch in the epoch cache have that epoch in
+// verify checks that the first and the last batch of each epoch in the epoch cache have that epoch in
 // their headers, and rebuilds the cache from the batches if not. Epochs never decrease in a log, so the
 // batches in between need no check.
 //
 // The older epochs cannot be checked later. A file that outlived a truncation can be wrong in one old entry
 // and right in all that follow, and EndOffsetForEpoch tells a follower where to truncate without a lock or a
 // read.
-func (l *Log) verifyEpochs() error {
-	start, end, segs := l.LocalStart(), l.EndOffset(), l.segments()
+func (a epochAudit) verify() error {
+	start, end, segs := a.start, a.end, a.segs
 	probes := []batch.Offset{start}
-	for _, e := range l.epochs.entries() {
+	for _, e := range a.epochs.entries() {
 		probes = append(probes, e.Start-1, e.Start)
 	}
 	probes = slices.DeleteFunc(append(probes, end-1), func(o batch.Offset) bool { return o < start || o >= end })
@@ -49,16 +49,16 @@ func (l *Log) verifyEpochs() error {
 		if err := ignoreDamage(err); err != nil {
 			return err
 		}
-		first, last := l.epochs.epochAt(max(hd.Base, start)), l.epochs.epochAt(hd.Last)
+		first, last := a.epochs.epochAt(max(hd.Base, start)), a.epochs.epochAt(hd.Last)
 		if !ok || hd.Epoch < 0 || hd.Epoch == first && hd.Epoch == last {
 			continue
 		}
-		if damaged, err := s.hasDamagedEpoch(&hd); err != nil {
+		if damaged, err := a.hasDamagedEpoch(s, &hd); err != nil {
 			return err
 		} else if !damaged {
-			l.dir.warn("the leader epoch file disagrees with the batches: rebuilding it", "file", l.filePath(logdir.FileEpochs),
+			a.log.dir.warn("the leader epoch file disagrees with the batches: rebuilding it", "file", a.log.filePath(logdir.FileEpochs),
 				"offset", hd.Base, "epochInFile", last, "epochInBatch", hd.Epoch)
-			return l.rebuildAllEpochs()
+			return a.rebuildAll()
 		}
 	}
 	return nil
@@ -67,17 +67,18 @@ func (l *Log) verifyEpochs() error {
 // hasDamagedEpoch reports whether a batch that contradicts the epoch file is itself wrong: it is damaged, or
 // its epoch is later than epochLimit. In that case the epoch file must be kept. A rebuild could lose that
 // batch's real epoch. If this replica then became the leader, its followers would truncate good copies.
-func (s *segment) hasDamagedEpoch(hd *segscan.Header) (bool, error) {
-	if entry, err := s.readIntact(hd.Last); entry == nil || hd.Last >= s.log.EndOffset() {
+func (a epochAudit) hasDamagedEpoch(s *segment, hd *segscan.Header) (bool, error) {
+	if entry, err := s.readIntact(hd.Last); entry == nil || hd.Last >= a.end {
 		return true, ignoreDamage(err)
 	}
-	limit, err := s.log.epochLimit()
+	limit, err := a.epochLimit()
 	return hd.Epoch > limit, err
 }
 
 // verifyTxnIndexes empties each transaction index that names an abort marker which the log does not have, and
 // makes the owner replay its segment.
-func (l *Log) verifyTxnIndexes() error {
+func (ld *loader) verifyTxnIndexes() error {
+	l := ld.log
 	segs := l.segments()
 	for i, s := range segs {
 		if !s.txn.fileExists {
@@ -87,13 +88,13 @@ func (l *Log) verifyTxnIndexes() error {
 		if i+1 < len(segs) {
 			next = segs[i+1].base
 		}
-		stale, err := l.hasStaleAborts(s, next)
+		stale, err := ld.hasStaleAborts(s, next)
 		if err != nil {
 			return err
 		}
 		if stale {
 			l.dir.warn("the transaction index disagrees with the batches: rebuilding it", "file", s.filePath(logdir.SuffixTxnIndex))
-			if err := l.discardTxnIndex(s); err != nil {
+			if err := ld.discardTxnIndex(s); err != nil {
 				return err
 			}
 		}
@@ -102,8 +103,8 @@ func (l *Log) verifyTxnIndexes() error {
 }
 
 // discardTxnIndex empties a segment's transaction index, for the owner's next replay to fill.
-func (l *Log) discardTxnIndex(s *segment) error {
-	if err := l.dropSnapshotsAfter(s.base); err != nil {
+func (ld *loader) discardTxnIndex(s *segment) error {
+	if err := ld.log.dropSnapshotsAfter(s.base); err != nil {
 		return err
 	}
 	return s.txn.truncateTo(s, s.base)
@@ -112,7 +113,7 @@ func (l *Log) discardTxnIndex(s *segment) error {
 // hasStaleAborts reports whether the transaction index of s names an abort marker that the log does not have.
 // next is the offset at which s ends. It checks only the last entry, and the entries on both sides of each
 // change of epoch.
-func (l *Log) hasStaleAborts(s *segment, next batch.Offset) (bool, error) {
+func (ld *loader) hasStaleAborts(s *segment, next batch.Offset) (bool, error) {
 	all, err := s.txn.load(s)
 	s.txn.setEntries(nil, false)
 	if err != nil || len(all) == 0 {
@@ -122,7 +123,7 @@ func (l *Log) hasStaleAborts(s *segment, next batch.Offset) (bool, error) {
 		return true, nil
 	}
 	var probes []int
-	for _, e := range l.epochs.entries() {
+	for _, e := range ld.log.epochs.entries() {
 		if e.Start >= s.base && e.Start < next {
 			i := sort.Search(len(all), func(i int) bool { return all[i].Last >= e.Start })
 			probes = append(probes, max(i-1, 0), min(i, len(all)-1))

@@ -22,7 +22,8 @@ const anyProducer = -1
 // all headers, but the checksums of other producers' batches before the log start are not verified, which
 // saves reading those batches.
 func (l *Log) VisitHeadersForProducer(producer int64, from batch.Offset, fn func(v batch.View) error) error {
-	return l.visitHeaders(&headerVisitor{visit: fn, producer: producer, next: from})
+	v := headerVisitor{visit: fn, producer: producer, next: from}
+	return v.visitLog(l)
 }
 
 // VisitHeadersUntil is like VisitHeaders, but reads no further once done returns true for the offset that it
@@ -31,11 +32,11 @@ func (l *Log) VisitHeadersUntil(
 	from batch.Offset, done func(next batch.Offset) bool, fn func(v batch.View) error,
 ) (batch.Offset, error) {
 	v := headerVisitor{visit: fn, producer: anyProducer, next: from, done: done}
-	err := l.visitHeaders(&v)
+	err := v.visitLog(l)
 	return v.next, err
 }
 
-func (l *Log) visitHeaders(v *headerVisitor) error {
+func (v *headerVisitor) visitLog(l *Log) error {
 	if err := l.ensureLoaded(); err != nil {
 		return err
 	}
