@@ -64,12 +64,6 @@ func (c *segmentRecovery) mendInvalid() (isTail bool, err error) {
 	return false, c.reframe(c.Size, c.End+n)
 }
 
-// mayBeUnsynced reports whether the machine may have stopped before offset o was synced. Damage there is the
-// expected result of a power loss.
-func (r recovery) mayBeUnsynced(o batch.Offset) bool {
-	return r.mode == verifyUnsynced && r.covers(o)
-}
-
 // nextValidBatch finds the first intact batch after the damage whose offsets the segment can hold. It must
 // start after End, so that the damaged bytes can have held at least one offset.
 func (c *segmentRecovery) nextValidBatch() (b segscan.Header, found bool, err error) {

@@ -1,6 +1,7 @@
 package seglog
 
 import (
+	"fmt"
 	"sync/atomic"
 
 	"github.com/kalda/kalda/internal/format/batch"
@@ -155,4 +156,40 @@ func (l *Log) PinLeaderStart() {
 	if l.start.pin() {
 		l.queueForCheckpoint()
 	}
+}
+
+// SetStart raises the first offset that can be read, and never lowers it. The next round of retention deletes
+// the segments before it. The new start survives a crash after SaveStart or the next checkpoint.
+func (l *Log) SetStart(o batch.Offset) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.prepareForChange(); err != nil {
+		return err
+	}
+	if o > l.EndOffset() {
+		return fmt.Errorf("%s: start offset %d is after the end offset %d: %w", l, o, l.EndOffset(), ErrOffsetOutOfRange)
+	}
+	l.start.raise(o)
+	l.dropDeletedEpochs()
+	return nil
+}
+
+// StartSaved reports whether LeaderStart is durable, so that SaveStart has nothing to do.
+func (l *Log) StartSaved() bool {
+	return l.start.isDurable() && !l.epochStartUnsaved()
+}
+
+// SaveStart makes the start offset durable. The same write also saves the start offsets of all other logs in
+// the directory.
+func (l *Log) SaveStart() error {
+	if err := l.SaveEpochStart(); err != nil {
+		return err
+	}
+	if l.start.isDurable() {
+		return nil
+	}
+	if err := l.CreateOnDisk(); err != nil {
+		return err
+	}
+	return l.dir.writeCheckpoints(true)
 }

@@ -130,3 +130,14 @@ func (s *segment) visitEpochs(fn func(*segscan.Header)) error {
 		}
 	}
 }
+
+// verifyAfterRepair verifies the epochs after a splice. If an epoch began inside the hole and was not yet in
+// the epoch file, recovery has missed that epoch or recorded too late a start for it.
+func (a epochAudit) verifyAfterRepair() error {
+	before := a.epochs.entries()
+	err := a.verify()
+	if n := len(before); n > 0 && before[n-1].Start == a.end { // A leader's epoch may have no batch yet.
+		a.epochs.assign(before[n-1].Epoch, before[n-1].Start)
+	}
+	return err
+}

@@ -24,3 +24,9 @@ type recovery struct {
 
 // covers reports whether offset o needs recovery.
 func (r recovery) covers(o batch.Offset) bool { return r.mode != trustAll && o >= r.from }
+
+// mayBeUnsynced reports whether the machine may have stopped before offset o was synced. Damage there is the
+// expected result of a power loss.
+func (r recovery) mayBeUnsynced(o batch.Offset) bool {
+	return r.mode == verifyUnsynced && r.covers(o)
+}

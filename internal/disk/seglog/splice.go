@@ -124,17 +124,6 @@ func (x *txnIndex) dropMarkersIn(s *segment, hole *HoleError) error {
 	return x.rewrite(s, slices.DeleteFunc(slices.Clone(all), inHole))
 }
 
-// verifyAfterRepair verifies the epochs after a splice. If an epoch began inside the hole and was not yet in
-// the epoch file, recovery has missed that epoch or recorded too late a start for it.
-func (a epochAudit) verifyAfterRepair() error {
-	before := a.epochs.entries()
-	err := a.verify()
-	if n := len(before); n > 0 && before[n-1].Start == a.end { // A leader's epoch may have no batch yet.
-		a.epochs.assign(before[n-1].Epoch, before[n-1].Start)
-	}
-	return err
-}
-
 // overwriteBatches durably writes entries at position pos of a segment, and rebuilds its indexes. The time
 // index is emptied first. It may lack the entries' timestamps, so if it survived a crash, retention could
 // delete the segment too early. The caller holds mu.

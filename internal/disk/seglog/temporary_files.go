@@ -170,3 +170,13 @@ func (c folderCleanup) endOffsetOfFile(name string, base batch.Offset) (batch.Of
 	_, err = segscan.Walk(f, 0, info.Size(), func(h *segscan.Header) bool { end = h.Last + 1; return true })
 	return end, err
 }
+
+// syncInterruptedTruncation syncs a segment's log file if name is the marker file that an interrupted
+// truncateAndSync has left for that segment.
+func (c folderCleanup) syncInterruptedTruncation(name string) error {
+	base, suffix, _ := logdir.ParseSegmentName(name)
+	if suffix != suffixTruncating {
+		return nil
+	}
+	return c.folder.syncFile(c.fs, logdir.SegmentName(base)+logdir.SuffixLog)
+}

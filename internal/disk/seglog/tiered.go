@@ -37,20 +37,6 @@ func (l *Log) dropDeletedEpochs() {
 	}
 }
 
-// assumedLogStart returns the log start for a tiered log that the checkpoint does not list. The result is the
-// start of the first leader epoch, or 0. A result that is too low is the safer error, since one that is too
-// high would have remote segments deleted. Only transient errors are returned.
-func (ld *loader) assumedLogStart() (batch.Offset, error) {
-	b, err := vfs.ReadFile(ld.log.dir.fs, ld.log.filePath(logdir.FileEpochs))
-	if vfs.IsTransient(err) {
-		return 0, err
-	}
-	if epochs, _ := logdir.DecodeEpochs(b); len(epochs) > 0 {
-		return epochs[0].Start, nil
-	}
-	return 0, nil
-}
-
 // needsStartEntry reports whether the checkpoint of start offsets must list the log, given its LeaderStart
 // and the base of its first segment.
 func (l *Log) needsStartEntry(start, firstBase batch.Offset) bool {

@@ -138,16 +138,6 @@ func (s *segment) truncateAndSync(h *handle, size int64) error {
 	return nil
 }
 
-// syncInterruptedTruncation syncs a segment's log file if name is the marker file that an interrupted
-// truncateAndSync has left for that segment.
-func (c folderCleanup) syncInterruptedTruncation(name string) error {
-	base, suffix, _ := logdir.ParseSegmentName(name)
-	if suffix != suffixTruncating {
-		return nil
-	}
-	return c.folder.syncFile(c.fs, logdir.SegmentName(base)+logdir.SuffixLog)
-}
-
 // lowerEnd sets the end offset to o in memory, and lowers all state that must not be ahead of it. The caller
 // holds mu.
 func (l *Log) lowerEnd(o batch.Offset) {
