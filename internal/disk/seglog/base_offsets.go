@@ -29,7 +29,8 @@ func OrderedPrefix(b []byte) []byte {
 func (s *segment) confirmsBaseOffset(h *handle, e logindex.Entry) (confirmed bool, err error) {
 	last, next := s.base+batch.Offset(e.Key), NoOffset
 	_, err = segscan.Walk(h, e.Val, s.size.Load(), func(b *segscan.Header) bool {
-		if b.Base < s.base || b.Magic == 2 && next != NoOffset && b.Base != next {
+		breaksSequence := b.Magic == 2 && next != NoOffset && b.Base != next
+		if b.Base < s.base || breaksSequence {
 			return false
 		}
 		next, confirmed = b.Last+1, b.Last == last

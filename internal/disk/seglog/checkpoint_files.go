@@ -98,10 +98,16 @@ func (d *Dir) entriesOutdated(l *Log) bool {
 	point, hasPoint := d.recoveryPoints.entries[tp]
 	savedStart, hasStart := d.startOffsets.entries[tp]
 	cleaned, hasCleaned := d.cleanedOffsets.entries[tp]
-	return !hasPoint || point > l.RecoveryPoint() ||
-		hasStart != l.needsStartEntry(start, segs[0].base) || hasStart && savedStart != start ||
-		start != l.start.durableOffset() ||
-		l.CleanedOffset() >= 0 && (!hasCleaned || cleaned != l.CleanedOffset())
+	if !hasPoint || point > l.RecoveryPoint() {
+		return true
+	}
+	listedWrongly := hasStart != l.needsStartEntry(start, segs[0].base)
+	startDiffers := hasStart && savedStart != start
+	if listedWrongly || startDiffers || start != l.start.durableOffset() {
+		return true
+	}
+	wasCompacted := l.CleanedOffset() >= 0
+	return wasCompacted && (!hasCleaned || cleaned != l.CleanedOffset())
 }
 
 // saveCheckpoints durably writes the recovery points, the start offsets and the cleaned offsets. Logs that
@@ -211,8 +217,10 @@ func (d *Dir) lowerCheckpoints(l *Log) error {
 	d.checkpointMu.Lock()
 	d.mu.Lock()
 	cleaned, compacted := d.cleanedOffsets.entries[tp]
-	ahead := d.recoveryPoints.entries[tp] > l.RecoveryPoint() || d.startOffsets.entries[tp] > l.LeaderStart() ||
-		compacted && cleaned > l.CleanedOffset()
+	pointAhead := d.recoveryPoints.entries[tp] > l.RecoveryPoint()
+	startAhead := d.startOffsets.entries[tp] > l.LeaderStart()
+	cleanedAhead := compacted && cleaned > l.CleanedOffset()
+	ahead := pointAhead || startAhead || cleanedAhead
 	d.mu.Unlock()
 	d.checkpointMu.Unlock()
 	if d.standalone || !ahead {

@@ -177,8 +177,10 @@ func (c *Cleaning) ChangedFromSegment(i int) bool {
 	segs := c.log.segments()
 	at := slices.Index(segs, c.segs[i])
 	remaining := c.segs[i:]
-	return c.log.life.isClosed() || c.holeChanges != c.log.holes.changeCount() ||
-		at < 0 || at+len(remaining) > len(segs) || !slices.Equal(segs[at:at+len(remaining)], remaining)
+	stillListed := at >= 0 && at+len(remaining) <= len(segs) &&
+		slices.Equal(segs[at:at+len(remaining)], remaining)
+	holesChanged := c.holeChanges != c.log.holes.changeCount()
+	return c.log.life.isClosed() || holesChanged || !stillListed
 }
 
 // Walk calls fn with every entry of segment i, in any format, starting with the one that holds offset from.

@@ -156,7 +156,8 @@ func (c *epochCache) latest() batch.Epoch {
 func (c *epochCache) assign(e batch.Epoch, o batch.Offset) {
 	es := c.entries()
 	n := len(es)
-	if n > 0 && es[n-1].Epoch == e && es[n-1].Start <= o || e < 0 {
+	isKnown := n > 0 && es[n-1].Epoch == e && es[n-1].Start <= o
+	if isKnown || e < 0 {
 		return
 	}
 	for n > 0 && (es[n-1].Epoch > e || es[n-1].Start >= o) {

@@ -117,7 +117,7 @@ func (segs segmentList) dirty(closing bool) (dirty []flushSegment) {
 	for i, s := range segs {
 		size := s.size.Load()
 		sealed := i+1 < len(segs) || closing
-		if size > s.syncedBytes || sealed && s.indexesDirty() || s.txn.isDirty() {
+		if size > s.syncedBytes || (sealed && s.indexesDirty()) || s.txn.isDirty() {
 			dirty = append(dirty, flushSegment{s, size, sealed})
 		}
 	}

@@ -195,8 +195,9 @@ func (l *Log) snapshotsSupersededBy(o batch.Offset) (superseded []batch.Offset) 
 	segs := l.segments()
 	for _, x := range l.snapshots.before(o) {
 		i := floorSegment(segs, x)
-		mayBeginSegment := i < 0 && l.start.deletedMayReturn() || i >= 0 && segs[i].base == x
-		if !mayBeginSegment {
+		beginsSegment := i >= 0 && segs[i].base == x
+		mayBeginDeleted := i < 0 && l.start.deletedMayReturn()
+		if !beginsSegment && !mayBeginDeleted {
 			superseded = append(superseded, x)
 		}
 	}

@@ -259,7 +259,10 @@ func (s *Slice) Release() {
 func (l *Log) WaitAddsNothing(s *Slice, bound batch.Offset) bool {
 	segs := l.segments()
 	i := floorSegment(segs, bound)
-	return s.length == 0 || s.endsEarly || i >= 0 && segs[i].base > s.seg.base
+	if s.length == 0 || s.endsEarly {
+		return true
+	}
+	return i >= 0 && segs[i].base > s.seg.base
 }
 
 // Read returns the bytes from the batch that holds offset from, or from the next batch if from is in a gap.
@@ -276,8 +279,11 @@ func (l *Log) Read(from, bound batch.Offset, maxBytes int, minOne bool) (Slice, 
 	}
 	for try := 0; ; try++ {
 		s, err := l.read(from, bound, maxBytes, minOne)
+		if err == nil || try > 2 {
+			return s, err
+		}
 		// A segment can be deleted after read has found it and before it is opened. A retry sees the new list.
-		if err == nil || try > 2 || !errors.Is(err, fs.ErrNotExist) && !mendDamage(err) {
+		if !errors.Is(err, fs.ErrNotExist) && !mendDamage(err) {
 			return s, err
 		}
 	}

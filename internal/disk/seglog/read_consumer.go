@@ -39,7 +39,8 @@ func (l *Log) ReadForConsumer(from, bound batch.Offset, maxBytes int, minOne boo
 		}
 		from = last.Last + 1
 		next, nextErr := l.Read(from, bound, maxBytes, minOne)
-		if nextErr != nil || next.length == 0 && (minOne || from >= bound) { // The next fetch will report nextErr.
+		nothingFollows := next.length == 0 && (minOne || from >= bound)
+		if nextErr != nil || nothingFollows { // The next fetch will report nextErr.
 			next.Release()
 			s.pos, s.length, s.endsEarly = last.Pos, batch.HeaderSize, true
 			break
@@ -72,7 +73,7 @@ func (s *Slice) endBeforeUnreadable() error {
 	for h := &sc.Header; sc.Next(); {
 		isEmpty := isEmptyBatch(h)
 		isFiller := isEmpty && sc.HeaderBytes().ProducerID() < 0
-		if wasEmpty && isFiller || wasFiller && isEmpty {
+		if (wasEmpty && isFiller) || (wasFiller && isEmpty) {
 			beforePair := int(h.Pos-s.pos) - batch.HeaderSize
 			s.length, s.endsEarly = max(beforePair, batch.HeaderSize), true // The slice must keep a batch.
 			return nil

@@ -8,7 +8,7 @@ import (
 )
 
 // epochAudit compares a log's epoch cache with the headers of its batches, and rebuilds the cache from them.
-// It is valid only while its creator holds the log's mu, and changes nothing else.
+// It changes no other part of the log, and is valid only while its creator holds the log's mu.
 type epochAudit struct {
 	log        *Log
 	epochs     *epochCache

@@ -97,7 +97,11 @@ func (c *segmentRecovery) reportVerified() {
 // logUnexpectedGap logs only the first gap, because a log that was once compacted may have many.
 func (c *segmentRecovery) logUnexpectedGap() {
 	b := &c.Header
-	if c.Gap == 0 || c.gapLogged || b.Pos == 0 || c.Compacted || b.Base <= c.log.CleanedOffset() {
+	followsGap := c.Gap != 0 && b.Pos != 0
+	if !followsGap || c.gapLogged {
+		return
+	}
+	if mayBeCompacted := c.Compacted || b.Base <= c.log.CleanedOffset(); mayBeCompacted {
 		return
 	}
 	c.gapLogged = true

@@ -295,7 +295,11 @@ func (w *Rewriting) dropSnapshots(next segmentList) error {
 // nothing unless the current suffix is from, so a repeated swap skips the steps that are done. If a rename
 // fails, it tries to undo the earlier ones, so that readers can still use the segment.
 func (s *segment) renameFiles(from, to string) error {
-	if current := s.extraSuffix.Load(); current == nil && from != "" || current != nil && *current != from {
+	var current string
+	if suffix := s.extraSuffix.Load(); suffix != nil {
+		current = *suffix
+	}
+	if current != from {
 		return nil
 	}
 	for i, suffix := range logdir.SegmentSuffixes {

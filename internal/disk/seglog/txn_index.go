@@ -134,7 +134,9 @@ func (x *txnIndex) insertOrReplace(s *segment, t AbortedTxn) error {
 	if old := x.entries[i]; old.Last == t.Last {
 		hole := s.log.holes.next(min(old.First, t.First))
 		overDamage := hole != nil && hole.First <= t.Last // The replay may have missed a batch or a marker.
-		if overDamage || old.First == t.First && old.ProducerID == t.ProducerID && old.LastStable <= t.LastStable {
+		sameTxn := old.First == t.First && old.ProducerID == t.ProducerID
+		addsNothing := sameTxn && old.LastStable <= t.LastStable
+		if overDamage || addsNothing {
 			return nil
 		}
 	}

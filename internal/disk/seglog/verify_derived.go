@@ -50,7 +50,8 @@ func (a epochAudit) verify() error {
 			return err
 		}
 		first, last := a.epochs.epochAt(max(hd.Base, start)), a.epochs.epochAt(hd.Last)
-		if !ok || hd.Epoch < 0 || hd.Epoch == first && hd.Epoch == last {
+		agrees := hd.Epoch == first && hd.Epoch == last
+		if !ok || hd.Epoch < 0 || agrees {
 			continue
 		}
 		if damaged, err := a.hasDamagedEpoch(s, &hd); err != nil {

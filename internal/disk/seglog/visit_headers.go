@@ -123,5 +123,6 @@ const maxMarkerSize = 78 + binary.MaxVarintLen64 - 1
 // begins before the log start.
 func (v *headerVisitor) needsChecksum(b batch.View, logStart batch.Offset) bool {
 	needed := v.producer == anyProducer || b.ProducerID() == v.producer
-	return b.Control() || b.Size() <= maxMarkerSize || needed && b.BaseOffset() < logStart
+	mayBeMarker := b.Control() || b.Size() <= maxMarkerSize
+	return mayBeMarker || (needed && b.BaseOffset() < logStart)
 }
