@@ -28,7 +28,7 @@ func TestAbortedInListsOnlyWhatOverlapsTheSlice(t *testing.T) {
 		}
 		appendBatches(t, l, 1)
 		if all = append(all, txn); l.AppendAborted(txn) != nil {
-			t.Fatal("cannot append", txn)
+			t.Fatalf("AppendAborted(%+v) failed; want success", txn)
 		}
 	}
 	slices.SortFunc(all, func(a, b AbortedTxn) int { return int(a.First - b.First) })
@@ -63,10 +63,11 @@ func TestAbortedInFailsAfterRetentionDeletesTheSegment(t *testing.T) {
 	s, err := l.Read(0, l.EndOffset(), 1<<20, true)
 	defer s.Release()
 	if n, errDelete := l.DeleteBefore(l.EndOffset()); n == 0 || errors.Join(err, errDelete) != nil {
-		t.Fatal(n, err, errDelete)
+		t.Fatalf("DeleteBefore() = %d, %v, after the error %v; want a deletion and no errors",
+			n, errDelete, err)
 	}
 	if got, err := l.AbortedInSlice(&s, 0, l.EndOffset()); !errors.Is(err, ErrOffsetOutOfRange) {
-		t.Errorf("%d bytes are served with the aborts %v: %v", s.Len(), got, err)
+		t.Errorf("AbortedInSlice() of %d deleted bytes = %v, %v; want ErrOffsetOutOfRange", s.Len(), got, err)
 	}
 }
 
@@ -80,7 +81,8 @@ func TestASliceKnowsThatItsSegmentWasRemoved(t *testing.T) {
 		appendBatches(t, l, 60)
 		s, err := l.Read(0, l.EndOffset(), 1<<20, true)
 		if before := s.Removed(); errors.Join(err, remove(l)) != nil || before || !s.Removed() {
-			t.Errorf("%s: removed before: %v, after: %v (%v)", name, before, s.Removed(), err)
+			t.Errorf("%s: Removed() = %v before and %v after (error %v); want false, then true",
+				name, before, s.Removed(), err)
 		}
 		s.Release()
 	}

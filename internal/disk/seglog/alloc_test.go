@@ -24,11 +24,11 @@ func TestRead_AllocatesNothing(t *testing.T) {
 		if n := testing.AllocsPerRun(200, func() {
 			s, err := l.Read(c.from, l.EndOffset(), 4<<10, true)
 			if err != nil || s.Len() == 0 {
-				t.Fatal(s.Len(), err)
+				t.Fatalf("Read() = %d bytes, %v; want some bytes", s.Len(), err)
 			}
 			s.Release()
 		}); n > allocBudget {
-			t.Errorf("%s: %v allocations", c.name, n)
+			t.Errorf("%s: Read() made %v allocations; want at most %v", c.name, n, allocBudget)
 		}
 	}
 }

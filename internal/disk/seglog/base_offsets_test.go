@@ -191,7 +191,7 @@ func TestBaseOffsets_ReadChecksAGap(t *testing.T) {
 	noErrors(t, err)
 	defer s.Release()
 	if b, err := s.AppendTo(nil); !bytes.Equal(b, oneBatch(t, 15, 3, 1000, 1)) {
-		t.Errorf("read %x, %v", b, err)
+		t.Errorf("AppendTo() = %x, %v; want the batch at offset 15", b, err)
 	}
 }
 

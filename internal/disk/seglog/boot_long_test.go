@@ -37,7 +37,7 @@ func TestKillReadsTheTailOnly(t *testing.T) {
 		t.Fatal(err)
 	}
 	if l := openLog(t, openDir(t, torn)); l.EndOffset() != 1499 {
-		t.Fatal(l.EndOffset())
+		t.Fatalf("EndOffset() = %d; want 1499", l.EndOffset())
 	}
 }
 

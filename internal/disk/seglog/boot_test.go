@@ -88,7 +88,7 @@ func TestKillBeforeTheFirstCheckpoint(t *testing.T) {
 		fsys := &readCountingFS{FS: c.m}
 		openLog(t, openDir(t, fsys))
 		if fsys.bytesRead < c.min || fsys.bytesRead > c.max {
-			t.Errorf("%d bytes read", fsys.bytesRead)
+			t.Errorf("the startup read %d bytes; want %d to %d", fsys.bytesRead, c.min, c.max)
 		}
 	}
 }
@@ -169,7 +169,7 @@ func TestPreallocatedIndexesAreNotReadInFull(t *testing.T) {
 		counted := &readCountingFS{FS: fsys}
 		openLog(t, openDir(t, counted))
 		if counted.bytesRead > 3<<20 {
-			t.Errorf("after a %s: %d bytes read", what, counted.bytesRead)
+			t.Errorf("after a %s: the startup read %d bytes; want at most 3 MiB", what, counted.bytesRead)
 		}
 	}
 }
@@ -207,7 +207,7 @@ func TestPowerCutThenKill(t *testing.T) {
 	}
 	openLog(t, d)
 	if afterKill.bytesRead < 4<<20 {
-		t.Fatal(afterKill.bytesRead)
+		t.Fatalf("the startup after a kill read %d bytes; want at least 4 MiB", afterKill.bytesRead)
 	}
 	if err := d.Checkpoint(1); err != nil {
 		t.Fatal(err)

@@ -177,7 +177,7 @@ func TestCheckpointQueueForgetsNoConcurrentAppend(t *testing.T) {
 		wg.Wait()
 		for _, l := range logs {
 			if work := forgottenWork(l); work != "" {
-				t.Fatalf("round %d: %s has %s", round, l, work)
+				t.Fatalf("round %d: %s has %s; want no work that checkpoints have forgotten", round, l, work)
 			}
 		}
 	}

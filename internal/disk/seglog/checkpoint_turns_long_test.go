@@ -37,7 +37,7 @@ func TestManyLogsTakeTurnsInBeingFlushed(t *testing.T) {
 	}
 	for round := range 3 {
 		if n := checkpoint(5000, logs); n != flushesPerCheckpoint {
-			t.Errorf("round %d flushed %d logs", round, n)
+			t.Errorf("round %d: Checkpoint() flushed %d logs; want %d", round, n, flushesPerCheckpoint)
 		}
 	}
 	for _, l := range logs {
@@ -49,10 +49,10 @@ func TestManyLogsTakeTurnsInBeingFlushed(t *testing.T) {
 		t.Errorf("%d logs were flushed after the last append", n)
 	}
 	if n := checkpoint(5000, logs[:flushesPerCheckpoint]); n != flushesPerCheckpoint {
-		t.Errorf("%d of a few written logs were flushed", n)
+		t.Errorf("Checkpoint() flushed %d of a few written logs; want all %d", n, flushesPerCheckpoint)
 	}
 	if n := checkpoint(busyLogFlushMs, logs); n != len(logs) {
-		t.Errorf("%d overdue logs were flushed", n)
+		t.Errorf("Checkpoint() flushed %d overdue logs; want all %d", n, len(logs))
 	}
 }
 

@@ -132,16 +132,17 @@ func TestCompactionKeepsLatestRecordsAndOpenSlices(t *testing.T) {
 		t.Fatal(err)
 	}
 	if ms, err := round.ModTimeMs(2); err != nil || ms != 123_000 {
-		t.Errorf("modified %d, %v", ms, err)
+		t.Errorf("ModTimeMs(2) = %d, %v; want 123000", ms, err)
 	}
 	if first, largest, err := round.Timestamps(2); err != nil || first < 1000 || largest < first {
-		t.Errorf("times %d to %d, %v", first, largest, err)
+		t.Errorf("Timestamps(2) = %d, %d, %v; want ascending times from 1000 on", first, largest, err)
 	}
 	if err := compact(l, 3); err != nil {
 		t.Fatal(err)
 	}
 	if l.SegmentCount() >= segments || l.CleanedOffset() == 0 {
-		t.Errorf("%d segments became %d, clean up to %d", segments, l.SegmentCount(), l.CleanedOffset())
+		t.Errorf("compaction turned %d segments into %d, up to offset %d; want fewer, and an offset above 0",
+			segments, l.SegmentCount(), l.CleanedOffset())
 	}
 	if info, err := fsys.Stat(l.segments()[0].filePath(logdir.SuffixLog)); err != nil || !info.ModTime().Equal(stamp) {
 		t.Errorf("modified %v, %v; want %v", info.ModTime(), err, stamp)
@@ -159,7 +160,7 @@ func TestCompactionKeepsLatestRecordsAndOpenSlices(t *testing.T) {
 		for o := range l.EndOffset() { // A read from any offset returns the next batch that is left.
 			s, err := l.Read(o, l.EndOffset(), 1, true)
 			if err != nil || s.Len() == 0 {
-				t.Fatalf("read at %d: %d bytes, %v", o, s.Len(), err)
+				t.Fatalf("Read(%d) = %d bytes, %v; want some bytes", o, s.Len(), err)
 			}
 			s.Release()
 		}
@@ -227,7 +228,7 @@ func TestRewriteIntoMoreSegments(t *testing.T) {
 	}
 	for _, s := range l.segments() {
 		if s.size.Load() > testConfig().SegmentBytes {
-			t.Errorf("segment %d has %d bytes", s.base, s.size.Load())
+			t.Errorf("segment %d has %d bytes; want at most segment.bytes", s.base, s.size.Load())
 		}
 	}
 }
@@ -266,7 +267,7 @@ func TestCleaningOfAChangedLog(t *testing.T) {
 				t.Error("Changed does not report the change")
 			}
 			if err := w.Finish(); !errors.Is(err, ErrChanged) && !errors.Is(err, ErrClosed) {
-				t.Errorf("finished with %v", err)
+				t.Errorf("Finish() = %v; want ErrChanged or ErrClosed", err)
 			}
 			ents, _ := d.fs.ReadDir(l.Path())
 			for _, e := range ents {
@@ -311,7 +312,7 @@ func TestCleanerKilledAtEveryStep(t *testing.T) {
 		}
 	}
 	if steps < 50 {
-		t.Errorf("only %d steps", steps)
+		t.Errorf("the compaction took %d steps; want at least 50", steps)
 	}
 }
 
@@ -325,11 +326,11 @@ func checkCompactedLog(t *testing.T, fsys vfs.FS, want map[string]string, end ba
 			t.Fatalf("%s: got %v up to %d, %v; want %v up to %d", what, got, l.EndOffset(), err, want, end)
 		}
 		if err := compact(l, 3); err != nil {
-			t.Fatalf("%s: cleaning again: %v", what, err)
+			t.Fatalf("%s: the second compact() = %v; want nil", what, err)
 		}
 	}
 	if err := d.Close(1); err != nil {
-		t.Fatalf("%s: %v", what, err)
+		t.Fatalf("%s: Close() = %v; want nil", what, err)
 	}
 }
 
@@ -354,7 +355,7 @@ func TestCleanedSegmentsKeepNoFileOutsideTheBudget(t *testing.T) {
 	}
 	for _, s := range l.segments() {
 		if isOpen(&s.logFile) {
-			t.Errorf("segment %d is open", s.base)
+			t.Errorf("segment %d is open; want it closed", s.base)
 		}
 	}
 }

@@ -129,7 +129,7 @@ func TestDamageFoundByAReader(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s, err := l.Read(3, l.EndOffset(), 1<<20, true); err != nil || s.Len() != pos-batchPositions(t, raw)[1] {
-		t.Fatalf("a read before the hole returned %d bytes, %v", s.Len(), err)
+		t.Fatalf("Read() before the hole = %d bytes, %v; want all bytes up to the hole", s.Len(), err)
 	}
 	if err := checkOnlyBatchLost(l, want, 6); err != nil {
 		t.Fatal(err)
@@ -139,7 +139,7 @@ func TestDamageFoundByAReader(t *testing.T) {
 	}
 	appendBatches(t, l, 3)
 	if got := len(batchPositions(t, readAll(t, l))); got != 4 {
-		t.Fatal(got)
+		t.Fatalf("the log has %d batches; want 4", got)
 	}
 }
 

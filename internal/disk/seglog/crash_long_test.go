@@ -170,7 +170,7 @@ func TestCrashAfterEveryOperation(t *testing.T) {
 		h := &crashHistory{t: t, versions: make([][][]byte, 1)}
 		err := h.run(f)
 		if err != nil && !errors.Is(err, vfstest.ErrHalted) {
-			t.Fatalf("operation %d: %v", n, err)
+			t.Fatalf("halted at operation %d: run() = %v; want nil or ErrHalted", n, err)
 		}
 		for seed := range uint64(6) {
 			if err := h.check(m.AfterPowerLoss(seed)); err != nil {

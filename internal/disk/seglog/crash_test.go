@@ -32,12 +32,14 @@ func TestDiskFull(t *testing.T) {
 				if err != nil {
 					failed++
 					if !errors.Is(err, syscall.ENOSPC) || l.EndOffset() != o {
-						t.Fatal(err, l.EndOffset())
+						t.Fatalf("Append() = %v, with the end at %d; want ENOSPC and the end at %d",
+							err, l.EndOffset(), o)
 					}
 				}
 			}
 			if failed > 1 || l.EndOffset() != batch.Offset(2*(60-failed)) {
-				t.Fatalf("write %d: %d failures, end %d", nth, failed, l.EndOffset())
+				t.Fatalf("write %d: %d appends failed, and the end is %d; want at most 1 failure, and all other batches",
+					nth, failed, l.EndOffset())
 			}
 			want := readAll(t, l)
 			if err := d.Close(1); err != nil {

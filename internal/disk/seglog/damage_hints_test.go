@@ -83,7 +83,8 @@ func TestDamageHints_AreBounded(t *testing.T) {
 		hints = append(hints, damageHint{2 * o, 2*o + 1})
 	}
 	if got := limitHints(hints); len(got) != 1024 || got[1023] != (damageHint{2046, 3999}) {
-		t.Errorf("%d hints that end with %v", len(got), got[len(got)-1])
+		t.Errorf("limitHints() = %d hints that end with %v; want 1024 that end with {2046 3999}",
+			len(got), got[len(got)-1])
 	}
 }
 
@@ -172,7 +173,7 @@ func TestDamageHints_MoveKeepsWhatFollowsTheDamage(t *testing.T) {
 			move, err := to.StartMove(l)
 			noErrors(t, err)
 			if err := (&moveFixture{mover: move}).copyAll(300); err != nil {
-				t.Errorf("byte %d of batch %d: %v", pos, damaged, err)
+				t.Errorf("byte %d of batch %d: copyAll() = %v; want nil", pos, damaged, err)
 				continue
 			}
 			b, err := vfs.ReadFile(m, move.Target().active().filePath(logdir.SuffixLog))

@@ -41,16 +41,17 @@ func TestTruncateAtDamage(t *testing.T) {
 			f.Fail(vfstest.OpAny, "", n, vfstest.Fault{Err: syscall.EIO, Short: 10, Forever: true})
 			_, _, err := TruncateAtDamage(f, "/data", tp)
 			if err != nil && !errors.Is(err, syscall.EIO) {
-				t.Fatalf("operation %d: %v", n, err)
+				t.Fatalf("operation %d fails: TruncateAtDamage() = %v; want nil or EIO", n, err)
 			}
 			m = m.AfterKill()
 			done := err == nil
 			if _, ok, err := TruncateAtDamage(m, "/data", tp); err != nil || ok && done {
-				t.Fatalf("second call, after operation %d failed: %t, %v", n, ok, err)
+				t.Fatalf("after operation %d failed: the second TruncateAtDamage() = %t, %v; want no error, and no second truncation",
+					n, ok, err)
 			}
 			l, err := OpenStandalone(m, "/data", spec, quietOptions)
 			if err != nil {
-				t.Fatalf("operation %d: %v", n, err)
+				t.Fatalf("after operation %d failed: OpenStandalone() = %v; want nil", n, err)
 			}
 			if got := readAll(t, l); !bytes.Equal(got, good) {
 				t.Fatalf("operation %d: %d bytes, want %d", n, len(got), len(good))

@@ -55,7 +55,8 @@ func TestVisitHeadersIsNotMisledByFieldsOutsideTheChecksum(t *testing.T) {
 			for _, at := range []int{0, 6, 7, 8, 11, 16} {
 				for bit := range 8 {
 					if got := visit(from, damaged, at, 1<<bit); !slices.Equal(got, want) {
-						t.Errorf("from %d; batch %d, byte %d, bit %d: visited %q", from, damaged, at, bit, got)
+						t.Errorf("from %d; batch %d, byte %d, bit %d: visited %q; want %q",
+							from, damaged, at, bit, got, want)
 					}
 				}
 			}

@@ -101,7 +101,8 @@ func TestVisitHeadersContinuesAfterUnknownDamage(t *testing.T) {
 			return nil
 		}))
 		if len(bases) < 5 || !slices.Equal(bases[len(bases)-3:], []batch.Offset{9, 12, 15}) {
-			t.Errorf("%s: visited the batches at %v", name, bases)
+			t.Errorf("%s: visited the batches at %v; want at least 5, which end with 9, 12 and 15",
+				name, bases)
 		}
 	}
 }
@@ -164,7 +165,7 @@ func TestVisitHeadersPassesASmallDamagedMessageBeforeAGap(t *testing.T) {
 		return nil
 	}))
 	if !slices.Equal(bases, []batch.Offset{6}) {
-		t.Errorf("visited the batches at %v", bases)
+		t.Errorf("visited the batches at %v; want [6]", bases)
 	}
 }
 
@@ -186,7 +187,7 @@ func TestVisitHeadersContinuesAfterAnOldMessageWithARaisedOffset(t *testing.T) {
 		return nil
 	}))
 	if !slices.Contains(bases, 3) || !slices.Contains(bases, 6) {
-		t.Errorf("visited the batches at %v", bases)
+		t.Errorf("visited the batches at %v; want 3 and 6 among them", bases)
 	}
 }
 
@@ -207,7 +208,7 @@ func TestVisitHeaders(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := l.VisitHeaders(from, collect(&headers)); err != nil || !slices.Equal(whole, headers) {
-			t.Fatal(err, from)
+			t.Fatalf("VisitHeaders(%d) = %v; want nil, and the same batches as Visit", from, err)
 		}
 	}
 }

@@ -26,11 +26,12 @@ func TestLoadingDiscardsWhatTheBatchesContradict(t *testing.T) {
 		l, err = openDir(t, m).Open(spec)
 		noErrors(t, err)
 		if got, err := l.Epochs(); !slices.Equal(got, []EpochEntry{{Epoch: 1, Start: 0}, {Epoch: 3, Start: 2}}) {
-			t.Errorf("epochs %v, %v", got, err)
+			t.Errorf("Epochs() = %v, %v; want epoch 1 from offset 0, and epoch 3 from offset 2", got, err)
 		}
 		aborted, err := l.Aborted(0, 3)
 		if isAbort := kind == 0; err != nil || (len(aborted) == 1) != isAbort || l.HasProducerSnapshot(3) != isAbort {
-			t.Errorf("marker of type %d: aborted %v, snapshot kept: %v, %v", kind, aborted, l.HasProducerSnapshot(3), err)
+			t.Errorf("marker of type %d: aborted %v, snapshot kept: %v, %v; want an abort and the snapshot only for type 0",
+				kind, aborted, l.HasProducerSnapshot(3), err)
 		}
 	}
 }
@@ -50,7 +51,7 @@ func TestCheckpointsAreCorrectedBeforeTheLogGrowsAgain(t *testing.T) {
 	marks, err := d.LoadHighWatermarks()
 	epochs, _ := vfs.ReadFile(m, l.filePath(logdir.FileEpochs))
 	if tp := l.topicPartition(); marks[tp] != 6 || d.recoveryPoints.entries[tp] != 6 || d.startOffsets.entries[tp] != 2 || string(epochs) != "0\n1\n0 2\n" {
-		t.Errorf("high watermarks %v, recovery points %v, starts %v, epochs %q, %v", marks, d.recoveryPoints, d.startOffsets,
-			epochs, err)
+		t.Errorf("high watermarks %v, recovery points %v, starts %v, epochs %q, %v; want 6, 6, 2, and epoch 0 from offset 2",
+			marks, d.recoveryPoints, d.startOffsets, epochs, err)
 	}
 }

@@ -28,7 +28,7 @@ func TestSecondProcessIsRefused(t *testing.T) {
 		}
 		_, err = OpenDir(fsys, path, quietOptions)
 		if !errors.Is(err, vfs.ErrLocked) || !strings.Contains(err.Error(), filepath.Join(path, ".lock")) {
-			t.Fatalf("%s: %v", name, err)
+			t.Fatalf("%s: OpenDir() = %v; want ErrLocked with the path of the lock file", name, err)
 		}
 		if err := d.Close(1); err != nil {
 			t.Fatal(err)
@@ -56,14 +56,14 @@ func TestOpenDirClassifiesFolders(t *testing.T) {
 	}
 	d := openDir(t, m)
 	if got := fmt.Sprint(d.UnopenedLogs(), d.Strays(), d.UnopenedFutures()); got != "[a--1 a-b-7] [a-1."+hex+"-stray] [a-2]" {
-		t.Fatal(got)
+		t.Fatalf("the logs, strays and futures are %s; want a--1 and a-b-7, the stray a-1, and a-2", got)
 	}
 	if err := errors.Join(d.Checkpoint(0), d.PurgeDeleted(0, nil)); err != nil {
 		t.Fatal(err)
 	}
 	ents, _ := m.ReadDir("/data")
 	if len(ents) != 11+3 { // The -delete folder is removed; .lock and two checkpoints are added.
-		t.Fatal(ents)
+		t.Fatalf("the directory holds %v; want 14 entries", ents)
 	}
 	if !d.Has("a-b", 7) || d.Has("a", 1) {
 		t.Fatal("Has must report a-b-7, and not the stray a-1")
@@ -114,7 +114,8 @@ func TestDeleteShortensALongFolderName(t *testing.T) {
 	}
 	name := filepath.Base(l.Path())
 	if _, state, _ := logdir.ParseFolderName(name); len(name) != 255 || state != logdir.FolderDeleted {
-		t.Fatal(len(name), name)
+		t.Fatalf("the folder's name has %d bytes: %s; want a deleted folder's name of 255 bytes",
+			len(name), name)
 	}
 	if err := l.Append(0, oneBatch(t, 1, 1, 1, 0)); !errors.Is(err, ErrClosed) {
 		t.Fatal(err)
@@ -137,7 +138,7 @@ func TestWrongTopicID(t *testing.T) {
 	d := openDir(t, m)
 	appendBatches(t, openLog(t, d), 3)
 	if _, err := d.Open(Spec{Topic: "t", Config: testConfig()}); err == nil {
-		t.Fatal("opened twice")
+		t.Fatal("the second Open() of a log succeeded; want an error")
 	}
 	if err := d.Close(1); err != nil {
 		t.Fatal(err)
@@ -176,7 +177,7 @@ func TestUnreadableCheckpoints(t *testing.T) {
 			t.Fatalf("%q: %d bytes of %d", bad, len(got), len(want))
 		}
 		if e, _ := l.EpochAt(45); e != 1 {
-			t.Fatalf("%q: epochs %v", bad, e)
+			t.Fatalf("epoch file %q: EpochAt(45) = %v; want 1", bad, e)
 		}
 	}
 }
@@ -208,22 +209,22 @@ func TestCleanOpenReadsLittle(t *testing.T) {
 	l = openLog(t, d)
 	l.AssignEpoch(50, l.EndOffset())
 	if n, err := l.ApplyRetention(0, l.EndOffset()); n != 0 || err != nil {
-		t.Fatal(n, err)
+		t.Fatalf("ApplyRetention() = %d, %v; want 0, nil", n, err)
 	}
 	if l.EndOffset() != 150 || l.life.isLoaded() {
 		t.Fatal("the log was loaded, or ends at the wrong offset")
 	}
 	for _, name := range c.opened {
 		if strings.HasSuffix(name, logdir.SuffixLog) && name != logdir.SegmentName(0)+logdir.SuffixLog {
-			t.Fatal(c.opened)
+			t.Fatalf("opened the files %v; want no log file but the first segment's", c.opened)
 		}
 	}
 	c.opened = nil
 	if err := d.Checkpoint(1); err != nil || slices.ContainsFunc(c.opened, func(n string) bool { return n[0] == '0' }) {
-		t.Fatal(err, c.opened)
+		t.Fatalf("Checkpoint() = %v, and opened %v; want nil, and no file of a segment", err, c.opened)
 	}
 	if e, err := l.LatestEpoch(); e != 50 || err != nil {
-		t.Fatal(e, err)
+		t.Fatalf("LatestEpoch() = %d, %v; want 50", e, err)
 	}
 	mustAppend(t, l, oneBatch(t, 150, 1, 1, 50))
 }
@@ -242,7 +243,8 @@ func TestProducerSnapshots(t *testing.T) {
 	}
 	appendBatches(t, l, 40)
 	if calls != l.SegmentCount()-1 {
-		t.Fatalf("%d calls, %d segments", calls, l.SegmentCount())
+		t.Fatalf("Spec.Producers was called %d times for %d segments; want once for each roll",
+			calls, l.SegmentCount())
 	}
 	latest := func(upTo batch.Offset) (batch.Offset, int64) {
 		o, b, err := l.LatestProducerSnapshot(upTo)
@@ -263,25 +265,26 @@ func TestProducerSnapshots(t *testing.T) {
 	}
 	noErrors(t, l.RemoveSupersededSnapshots(l.EndOffset()))
 	if o, id := latest(l.EndOffset()); o != l.EndOffset() || id != 7 {
-		t.Fatal(o, id)
+		t.Fatalf("the latest snapshot is at %d, with producer %d; want the end of the log, and 7", o, id)
 	}
 	base := l.active().base
 	if o, id := latest(l.EndOffset() - 1); o != base || id != int64(base) {
-		t.Fatal(o, id)
+		t.Fatalf("the snapshot before the end is at %d, with producer %d; want %d for both", o, id, base)
 	}
 	if len(l.snapshots.offsets) != l.SegmentCount() {
-		t.Fatal(l.snapshots.offsets)
+		t.Fatalf("the snapshots are at %v; want one for each of %d segments",
+			l.snapshots.offsets, l.SegmentCount())
 	}
 	// A corrupt snapshot is skipped.
 	if err := vfs.WriteInPlace(m, l.filePath(logdir.SegmentName(l.EndOffset())+logdir.SuffixSnapshot), []byte("junk"), true); err != nil {
 		t.Fatal(err)
 	}
 	if o, _ := latest(l.EndOffset()); o != base {
-		t.Fatal(o)
+		t.Fatalf("the latest snapshot is at %d; want %d", o, base)
 	}
 	var seen batch.Offset
 	if err := l.Visit(base, func(v batch.View) error { seen = v.LastOffset(); return nil }); err != nil || seen != l.EndOffset()-1 {
-		t.Fatal(seen, err)
+		t.Fatalf("Visit() reached offset %d, %v; want %d", seen, err, l.EndOffset()-1)
 	}
 }
 
@@ -295,7 +298,7 @@ func TestStandaloneLog(t *testing.T) {
 			t.Fatal(err)
 		}
 		if want := batch.Offset(round * 60); l.EndOffset() != want {
-			t.Fatal(l.EndOffset())
+			t.Fatalf("EndOffset() = %d; want %d", l.EndOffset(), want)
 		}
 		appendBatches(t, l, 20)
 		if err := l.Flush(); err != nil || l.RecoveryPoint() != l.EndOffset() {
@@ -345,7 +348,8 @@ func TestLogsOpenInParallel(t *testing.T) {
 		return err
 	})
 	if !errors.Is(err, ErrTopicIDMismatch) || len(d.Logs()) != len(specs)-1 || logs[7] != nil {
-		t.Errorf("%d opened: %v", len(d.Logs()), err)
+		t.Errorf("%d logs were opened, with the error %v; want all but log 7, and ErrTopicIDMismatch",
+			len(d.Logs()), err)
 	}
 	hw, err := d.LoadHighWatermarks()
 	if err != nil {

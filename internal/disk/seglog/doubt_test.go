@@ -17,7 +17,7 @@ func TestDoubtsSurviveAPowerLoss(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, all, err := seglog.LoadDoubts(disk, "/"); err != nil || all != wantAll || !maps.Equal(got, want) {
-			t.Errorf("got %v, %t, %v", got, all, err)
+			t.Errorf("LoadDoubts() = %v, %t, %v; want %v, %t", got, all, err, want, wantAll)
 		}
 	}
 	check(seglog.SaveDoubts(disk, "/", nil), nil, false)

@@ -15,6 +15,6 @@ func TestDropProducersSurvivesAPowerCut(t *testing.T) {
 	end := l.EndOffset()
 	noErrors(t, l.WriteProducerSnapshot(end, batch.AppendProducers(nil, nil)), l.SyncBeforeRemoval(end), l.DeleteProducerSnapshots())
 	if at, _, err := openLog(t, openDir(t, m.AfterPowerLoss(1))).LatestProducerSnapshot(end); at != NoOffset || err != nil {
-		t.Errorf("a snapshot is left at offset %d, %v", at, err)
+		t.Errorf("LatestProducerSnapshot() = %d, %v; want NoOffset", at, err)
 	}
 }

@@ -25,7 +25,7 @@ func TestAFailedSyncFailsTheLog(t *testing.T) {
 			appendBatches(t, l, 3)
 			faults.Fail(vfstest.OpSync, logdir.SuffixLog, 1, vfstest.Fault{Err: cause})
 			if err := change(l); !errors.Is(err, ErrSync) {
-				t.Errorf("%s with %v: %v", name, cause, err)
+				t.Errorf("%s with %v: the change returned %v; want ErrSync", name, cause, err)
 			}
 			if err := l.Flush(); err == nil {
 				t.Errorf("%s with %v: a second sync has moved the recovery point to %d", name, cause, l.RecoveryPoint())
@@ -52,7 +52,7 @@ func TestAFailedSyncOfACorrectedHeaderFailsTheLog(t *testing.T) {
 			at, _, err = l.Scrub(at, 1<<20)
 		}
 		if !errors.Is(err, ErrSync) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Scrub() = %v; want ErrSync", name, err)
 		}
 		if err := l.Flush(); err == nil {
 			t.Errorf("%s: a second sync has moved the recovery point to %d", name, l.RecoveryPoint())

@@ -29,14 +29,15 @@ func TestLogsWorkBeyondTheFileBudget(t *testing.T) {
 		}
 		s, err := l.Read(0, 1, 1000, true)
 		if got, _ := s.AppendTo(nil); err != nil || !bytes.Equal(got, records) {
-			t.Fatalf("partition %d: %x, %v", n, got, err)
+			t.Fatalf("partition %d: read %x, %v; want %x", n, got, err, records)
 		}
 		if s.Release(); isOpen(&l.active().logFile) {
 			kept++
 		}
 	}
 	if err := d.Close(1); err != nil || kept != 3 || budget.Held() != 0 {
-		t.Errorf("%d files stayed open, %d still are, %v", kept, budget.Held(), err)
+		t.Errorf("%d files stayed open, and %d after Close() = %v; want 3, 0 and nil",
+			kept, budget.Held(), err)
 	}
 }
 

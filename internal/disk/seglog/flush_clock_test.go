@@ -20,7 +20,7 @@ func TestFlushIntervalSurvivesAClockThatIsSetBack(t *testing.T) {
 	}{{2*hour - 1, false}, {hour, true}, {hour + 999, false}, {hour + 1000, true}} {
 		noErrors(t, l.Append(step.now, oneBatch(t, l.EndOffset(), 1, 1, 0)))
 		if flushed := l.RecoveryPoint() == l.EndOffset(); flushed != step.flushed {
-			t.Errorf("at %d ms: flushed is %v", step.now, flushed)
+			t.Errorf("at %d ms: flushed is %v; want %v", step.now, flushed, step.flushed)
 		}
 	}
 }

@@ -22,7 +22,7 @@ func TestFlushWithoutSpaceSyncsTheBatches(t *testing.T) {
 			faults.Fail(vfstest.OpOpen, file, 1, vfstest.Fault{Err: syscall.ENOSPC, Forever: true})
 			_ = l.AppendAborted(AbortedTxn{ProducerID: 1, Last: 11, LastStable: 12}) // The flush repeats it.
 			if err := l.Flush(); !vfs.LacksSpace(err) {
-				t.Fatalf("without space for %s, the flush returned %v", file, err)
+				t.Fatalf("without space for %s, Flush() = %v; want a lack of space", file, err)
 			}
 			if got := openLog(t, openDir(t, m.AfterPowerLoss(seed))).EndOffset(); got != l.EndOffset() {
 				t.Errorf("without space for %s, the log ends at %d, want %d", file, got, l.EndOffset())
@@ -42,11 +42,12 @@ func TestARequiredFlushWithoutDescriptorsCanBeRepeated(t *testing.T) {
 		appendBatches(t, l, 1)
 		faults.Fail(test.op, test.file, 1, vfstest.Fault{Err: syscall.EMFILE, Forever: true})
 		if err := l.Flush(); err == nil || errors.Is(err, ErrSync) {
-			t.Errorf("a flush in the background returned %v", err)
+			t.Errorf("Flush() in the background = %v; want an error other than ErrSync", err)
 		}
 		err := l.flush(0, true)
 		if (err != nil) != test.fails || SyncNotAttempted(err) != test.fails || l.SyncedEnd() != 0 {
-			t.Errorf("a required flush that fails at %v %q returned %v", test.op, test.file, err)
+			t.Errorf("a required flush that fails at %v %q returned %v; want nothing synced, and an unattempted sync: %t",
+				test.op, test.file, err, test.fails)
 		}
 		faults.Clear()
 		if err := l.flush(0, true); err != nil || l.SyncedEnd() != l.EndOffset() {

@@ -24,6 +24,6 @@ func TestDiscardedCopyLeavesNoCheckpointEntry(t *testing.T) {
 		t.Fatal(err)
 	}
 	if start := openLog(t, openDir(t, disk.AfterKill())).LocalStart(); start != 0 {
-		t.Errorf("the new log starts at %d", start)
+		t.Errorf("LocalStart() of the new log = %d; want 0", start)
 	}
 }

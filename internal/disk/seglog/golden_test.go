@@ -57,7 +57,7 @@ func openGolden(t testing.TB, m vfs.FS) (*Dir, []*Log) {
 	for _, tp := range d.UnopenedLogs() {
 		id, err := d.TopicIDOnDisk(tp.Topic, tp.Partition)
 		if err != nil || id == [16]byte{} {
-			t.Fatal(id, err)
+			t.Fatalf("TopicIDOnDisk() = %x, %v; want an id", id, err)
 		}
 		l, err := d.Open(Spec{
 			Topic: tp.Topic, Partition: tp.Partition, ID: id, Config: goldenConfig(tp.Topic),
@@ -69,7 +69,7 @@ func openGolden(t testing.TB, m vfs.FS) (*Dir, []*Log) {
 		logs = append(logs, l)
 	}
 	if len(logs) != 7 {
-		t.Fatalf("%d logs", len(logs))
+		t.Fatalf("the directory has %d logs; want 7", len(logs))
 	}
 	return d, logs
 }
@@ -126,7 +126,8 @@ func TestGoldenReadsEveryRecord(t *testing.T) {
 	for _, kind := range []string{"clean", "unclean"} {
 		d, logs := openGolden(t, goldenFS(t, kind))
 		if clean, epoch := d.CleanShutdown(); clean != (kind == "clean") || clean && epoch != 12 {
-			t.Fatalf("%s: clean %v, epoch %d", kind, clean, epoch)
+			t.Fatalf("%s: CleanShutdown() = %v, %d; want true and 12 only after a clean shutdown",
+				kind, clean, epoch)
 		}
 		for _, l := range logs {
 			records, values := 0, 0
@@ -152,7 +153,8 @@ func TestGoldenReadsEveryRecord(t *testing.T) {
 				t.Fatal(err)
 			}
 			if n := want[l.spec.Topic]; records != n || strings.HasPrefix(l.spec.Topic, "plain") && values != 48 {
-				t.Errorf("%s: %s has %d records, %d values", kind, l, records, values)
+				t.Errorf("%s: %s has %d records and %d values; want %d records, and 48 values in a plain topic",
+					kind, l, records, values, n)
 			}
 			readAll(t, l)
 		}
@@ -228,7 +230,8 @@ func TestGoldenAppend(t *testing.T) {
 			a, okA, errA := from.OffsetForTime(ts, nil)
 			b, okB, errB := to.OffsetForTime(ts, nil)
 			if a != b || okA != okB || errA != nil || errB != nil {
-				t.Errorf("%s at %d: %v %v %v, %v %v %v", from, ts, a, okA, errA, b, okB, errB)
+				t.Errorf("%s: OffsetForTime(%d) = %v, %v, %v in one log and %v, %v, %v in the other; want the same, without errors",
+					from, ts, a, okA, errA, b, okB, errB)
 			}
 		}
 	}
@@ -272,7 +275,7 @@ func TestGoldenFormats(t *testing.T) {
 	}
 	b, err := vfs.ReadFile(m, "/data/"+logdir.FileCleanShutdown)
 	if err != nil || string(logdir.EncodeCleanShutdown(logdir.DecodeCleanShutdown(b))) != string(b) {
-		t.Errorf("%s: %v", b, err)
+		t.Errorf("the clean shutdown marker reads %s, %v; want content that encodes back to itself", b, err)
 	}
 	for _, name := range []string{logdir.FileRecoveryPoints, logdir.FileStartOffsets, logdir.FileHighWatermarks} {
 		b, err := vfs.ReadFile(m, "/data/"+name)
@@ -287,11 +290,11 @@ func TestGoldenFormats(t *testing.T) {
 	p, err := sidefile.LoadProperties(m, "/data")
 	want := logdir.Properties{Version: 1, ClusterID: "MkU3OEVBNTcwNTJENDM2Qg", NodeID: 1, DirectoryID: "nVlKhm1cfsHTwXbM5Kei2w"}
 	if err != nil || *p != want {
-		t.Errorf("%+v, %v", p, err)
+		t.Errorf("the properties are %+v, %v; want %+v", p, err, want)
 	}
 	again, err := logdir.DecodeProperties(want.Encode())
 	if err != nil || *again != want {
-		t.Errorf("%+v, %v", again, err)
+		t.Errorf("DecodeProperties(Encode()) = %+v, %v; want %+v", again, err, want)
 	}
 }
 
@@ -301,17 +304,17 @@ func TestGoldenAborted(t *testing.T) {
 	l := logs[len(logs)-1]
 	all, err := l.Aborted(0, l.EndOffset())
 	if err != nil || len(all) != 6 {
-		t.Fatal(all, err)
+		t.Fatalf("Aborted() of the whole log = %v, %v; want 6 transactions", all, err)
 	}
 	last, err := l.Aborted(38, 39)
 	if err != nil || len(last) != 1 || last[0] != (AbortedTxn{ProducerID: 5, First: 30, Last: 38, LastStable: 39}) {
-		t.Fatal(last, err)
+		t.Fatalf("Aborted(38, 39) = %v, %v; want that of producer 5, from 30 to 38", last, err)
 	}
 	o, b, err := l.LatestProducerSnapshot(l.EndOffset())
 	if err != nil || o != 39 {
-		t.Fatal(o, err)
+		t.Fatalf("LatestProducerSnapshot() = %d, %v; want 39", o, err)
 	}
 	if es, err := batch.DecodeProducers(b); err != nil || len(es) != 2 {
-		t.Fatal(es, err)
+		t.Fatalf("DecodeProducers() = %v, %v; want 2 producers", es, err)
 	}
 }

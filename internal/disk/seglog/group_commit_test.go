@@ -79,7 +79,7 @@ func TestOneSyncCoversAllLogs(t *testing.T) {
 		})
 		noErrors(t, j.appendToAll())
 		if len(syncs) != 1 || !strings.HasPrefix(syncs[0], "/data/.kalda_journal.0.") {
-			t.Errorf("synced %q", syncs)
+			t.Errorf("synced %q; want only the journal's first file", syncs)
 		}
 		j.wantAfterPowerLoss(3)
 	})
@@ -95,7 +95,7 @@ func TestCleanShutdownLeavesNoTraceOfTheJournal(t *testing.T) {
 			noErrors(t, err)
 			for _, e := range entries {
 				if strings.Contains(e.Name(), "journal") {
-					t.Errorf("%s has %s", dir, e.Name())
+					t.Errorf("%s has %s; want no file of the journal", dir, e.Name())
 				}
 			}
 		}
@@ -168,7 +168,8 @@ func TestSegmentsAreSyncedIfTheJournalFails(t *testing.T) {
 			noErrors(t, j.appendToAll())
 			j.wantAfterPowerLoss(3)
 			if used := j.logs[0].RecoveryPoint() < 3; used != c.usedAgain || len(j.faults.Hits()) != 1 {
-				t.Errorf("after %v in %s: journal used again: %t; faults: %q", c.err, c.op, used, j.faults.Hits())
+				t.Errorf("after %v in %s: journal used again: %t, faults %q; want %t and one fault",
+					c.err, c.op, used, j.faults.Hits(), c.usedAgain)
 			}
 		})
 	}
@@ -181,7 +182,8 @@ func TestFailedSyncOfASegmentIsNotRetried(t *testing.T) {
 		j.faults.Fail(vfstest.OpSync, logdir.SuffixLog, 1, vfstest.Fault{Err: syscall.EIO})
 		for _, err := range []error{j.appendToAll(), j.logs[0].AwaitSync()} {
 			if !errors.Is(err, ErrSync) || !errors.Is(err, syscall.EIO) || j.logs[0].SyncedEnd() != 0 {
-				t.Fatalf("got %v, and the synced end %d", err, j.logs[0].SyncedEnd())
+				t.Fatalf("the sync returned %v, with SyncedEnd() = %d; want ErrSync with EIO, and 0",
+					err, j.logs[0].SyncedEnd())
 			}
 		}
 	})
@@ -198,7 +200,8 @@ func TestBytesThatAFailedSyncHasDroppedAreNotJournaled(t *testing.T) {
 		flushErr := l.Flush()
 		editFile(t, j.disk, segmentFile(0), func(b []byte) []byte { clear(b[len(b)-len(second):]); return b })
 		if err := l.AwaitSync(); flushErr == nil || !errors.Is(err, ErrSync) || l.SyncedEnd() != 1 {
-			t.Fatalf("got %v, and the synced end %d", err, l.SyncedEnd())
+			t.Fatalf("AwaitSync() = %v, with SyncedEnd() = %d; want ErrSync and 1, after a failed flush",
+				err, l.SyncedEnd())
 		}
 	})
 }
@@ -228,7 +231,7 @@ func TestJournalKeepsTheEntriesOfASegmentThatCannotBeFlushed(t *testing.T) {
 			noErrors(t, j.appendToAll())
 		}
 		if err := j.Close(1); !errors.Is(err, ErrSync) {
-			t.Fatalf("Close returned %v", err)
+			t.Fatalf("Close() = %v; want ErrSync", err)
 		}
 		logs := openJournaled(t, j.disk.AfterPowerLoss(0), 0, 2).logs
 		if logs[0].EndOffset() != 2 || logs[1].EndOffset() != 12 {
@@ -331,7 +334,7 @@ func TestLastRunSyncedAllLogs(t *testing.T) {
 			disk = r.end(open(r.syncs), disk)
 		}
 		if got := open(true).LastRunSyncedAllLogs(); got != c.want {
-			t.Errorf("%s: %v", name, got)
+			t.Errorf("%s: LastRunSyncedAllLogs() = %v; want %v", name, got, c.want)
 		}
 	}
 }

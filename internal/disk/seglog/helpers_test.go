@@ -83,7 +83,7 @@ func readAll(t testing.TB, l *Log) []byte {
 			t.Fatal(err)
 		}
 		if s.Len() == 0 {
-			t.Fatalf("nothing at %d of %d", at, l.EndOffset())
+			t.Fatalf("Read(%d) of a log that ends at %d returned nothing; want a batch", at, l.EndOffset())
 		}
 		b, err := s.AppendTo(nil)
 		if err != nil {

@@ -23,7 +23,7 @@ func TestInspectFindsNoDamageInAnIntactDirectory(t *testing.T) {
 	appendBatches(t, l, 20)
 	live, err := survey.Inspect(m, "/data", survey.InspectOptions{NodeRunning: true})
 	if err != nil || len(live.Damage) > 0 || live.CleanShutdown {
-		t.Fatalf("%+v, %v", live, err)
+		t.Fatalf("Inspect() of a running node = %+v, %v; want no damage and no clean shutdown", live, err)
 	}
 	if err := d.Close(1); err != nil {
 		t.Fatal(err)
@@ -31,7 +31,8 @@ func TestInspectFindsNoDamageInAnIntactDirectory(t *testing.T) {
 	for _, deep := range []bool{false, true} {
 		inspection, err := survey.Inspect(m, "/data", survey.InspectOptions{Deep: deep})
 		if err != nil || len(inspection.Damage) > 0 || !inspection.CleanShutdown || inspection.Logs != 1 || inspection.Segments < 2 || inspection.Bytes == 0 {
-			t.Errorf("deep %v: %+v, %v", deep, inspection, err)
+			t.Errorf("Inspect(deep: %v) = %+v, %v; want one intact log of several segments, closed cleanly",
+				deep, inspection, err)
 		}
 	}
 }
@@ -85,12 +86,13 @@ func TestInspectNamesDamage(t *testing.T) {
 		before := readFiles(t, m, "")
 		inspection, err := survey.Inspect(m, "/data", c.o)
 		if err != nil || len(inspection.Damage) != 1 {
-			t.Errorf("%s: %+v, %v", c.what, inspection, err)
+			t.Errorf("%s: Inspect() = %+v, %v; want one damage", c.what, inspection, err)
 			continue
 		}
 		d := inspection.Damage[0]
 		if d.Kind != c.kind || d.File != file || d.Position < 0 || d.Bytes < 0 || !strings.Contains(d.Err.Error(), c.text) {
-			t.Errorf("%s: %+v", c.what, d)
+			t.Errorf("%s: the damage is %+v; want the kind %v in %s, with a position and the text %q",
+				c.what, d, c.kind, file, c.text)
 		}
 		if !maps.Equal(readFiles(t, m, ""), before) {
 			t.Errorf("%s: survey.Inspect changed a file", c.what)

@@ -29,7 +29,7 @@ func TestCleaningFailsAnywhere(t *testing.T) {
 		f.Fail(vfstest.OpAny, "", n, vfstest.Fault{Err: syscall.EIO})
 		err = compact(l, 2)
 		if met := len(f.Hits()) > 0; err != nil && !errors.Is(err, syscall.EIO) || !met && err != nil {
-			t.Fatalf("%v: %v", f.Hits(), err)
+			t.Fatalf("with the faults %v: the error is %v; want nil, or EIO after a fault", f.Hits(), err)
 		} else if !met {
 			return
 		}
@@ -46,7 +46,8 @@ func TestCleaningFailsAnywhere(t *testing.T) {
 		mustStop := strings.HasPrefix(hit, "sync ") && strings.HasSuffix(hit, logdir.SuffixSnapshot)
 		mayStop := mustStop || errors.Is(err, ErrSync) && strings.HasSuffix(hit, l.Path())
 		if stopped := errors.Is(appendErr, ErrSync); mustStop && !stopped || appendErr != nil && (!stopped || !mayStop) {
-			t.Fatalf("%v: an append returned %v", hit, appendErr)
+			t.Fatalf("%v: an append returned %v; want nil or ErrSync (must stop: %t, may stop: %t)",
+				hit, appendErr, mustStop, mayStop)
 		}
 		checkCompactedLog(t, m.AfterKill(), want, end, fmt.Sprint(f.Hits()))
 	}

@@ -35,7 +35,7 @@ func TestLegacyEntriesOnEveryPath(t *testing.T) {
 	m = m.AfterPowerLoss(1)
 	l := openLog(t, openDir(t, m))
 	if at, _, err := l.OffsetForTime(21, nil); at.Offset != 4 {
-		t.Errorf("time 21 is at offset %d, %v", at.Offset, err)
+		t.Errorf("OffsetForTime(21) = offset %d, %v; want 4", at.Offset, err)
 	}
 	var replayed, headers string
 	for at := batch.Offset(0); at < 8; {
@@ -58,7 +58,7 @@ func TestLegacyEntriesOnEveryPath(t *testing.T) {
 	move, err := other.StartMove(l)
 	noErrors(t, err)
 	if n, err := move.Copy(1, 1<<20); n != len(all) {
-		t.Errorf("a move copied %d of %d bytes, %v", n, len(all), err)
+		t.Errorf("Copy() = %d of %d bytes, %v; want all", n, len(all), err)
 	}
 }
 
@@ -70,6 +70,7 @@ func TestDamagedLegacyMessageCostsOnlyItself(t *testing.T) {
 	editFile(t, m, segmentFile(0), func(b []byte) []byte { b[bytes.Index(b, []byte("first"))]++; return b })
 	l := openLog(t, openDir(t, m))
 	if holes := l.Holes(); l.EndOffset() != 6 || len(holes) != 1 || holes[0].Next != 2 {
-		t.Errorf("end %d, holes %v", l.EndOffset(), holes)
+		t.Errorf("the end is %d, with the holes %v; want 6, and one hole up to offset 2",
+			l.EndOffset(), holes)
 	}
 }

@@ -40,7 +40,8 @@ func TestUnsyncedDamageEndsTheLog(t *testing.T) {
 			continue // No checksum covers the leader epoch.
 		}
 		if !bytes.HasPrefix(want, got) || l.EndOffset() < bases[1] || l.EndOffset() >= bases[2] {
-			t.Fatal(i, l.EndOffset(), bases, segmentBases(t, broken))
+			t.Fatalf("case %v: the log ends at %d; want a prefix that ends in the second of the segments %v (now %v)",
+				i, l.EndOffset(), bases, segmentBases(t, broken))
 		}
 		appendBatches(t, l, 5)
 		again := readAll(t, l)
@@ -123,7 +124,8 @@ func readUntilDone(t *testing.T, l *Log, done chan struct{}, seed int) {
 				break
 			}
 			if v.LastOffset() < next || v.BaseOffset() > next || v.LastOffset() >= end || batch.Verify(v) != nil {
-				t.Errorf("at %d of %d: batch %d..%d", next, end, v.BaseOffset(), v.LastOffset())
+				t.Errorf("Read(%d, %d) returned the batch %d..%d; want an intact batch that holds the first offset, within the bound",
+					next, end, v.BaseOffset(), v.LastOffset())
 				return
 			}
 			next, rest = v.LastOffset()+1, r

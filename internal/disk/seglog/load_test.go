@@ -77,12 +77,12 @@ func TestInterruptedSwapsAreCompletedOrDiscarded(t *testing.T) {
 		t.Fatalf("%d bytes, want %d", len(got), len(want))
 	}
 	if got := segmentBases(t, m); len(got) != len(bases)-1 || got[1] != bases[2] {
-		t.Fatal(got, bases)
+		t.Fatalf("the segments start at %v; want %v without the second", got, bases)
 	}
 	ents, _ := m.ReadDir("/data/t-0")
 	for _, e := range ents {
 		if isTemporaryFile(e.Name()) || e.Name() == logdir.SegmentName(8)+logdir.SuffixIndex {
-			t.Fatal(e.Name())
+			t.Fatalf("the file %s is left; want it removed", e.Name())
 		}
 	}
 }
@@ -140,12 +140,12 @@ func TestFlippedIndexBytes(t *testing.T) {
 			for from := batch.Offset(0); from < 120; from += 11 {
 				s, err := l.Read(from, 120, 100, true)
 				if err != nil || s.Len() == 0 {
-					t.Fatalf("%s byte %d: read at %d: %v", name, i, from, err)
+					t.Fatalf("%s byte %d: Read(%d) = %v; want some bytes", name, i, from, err)
 				}
 				b, _ := s.AppendTo(nil)
 				s.Release()
 				if o := batch.View(b).BaseOffset(); o != from/3*3 {
-					t.Fatalf("%s byte %d: read at %d gives %d", name, i, from, o)
+					t.Fatalf("%s byte %d: Read(%d) begins at offset %d; want %d", name, i, from, o, from/3*3)
 				}
 			}
 			if got := readAll(t, l); !bytes.Equal(got, want) {
@@ -209,7 +209,7 @@ func TestSliceOutlivesItsSegment(t *testing.T) {
 		for at := 0; at < s.Len(); at += size {
 			n, err := s.ReadAt(piece, int64(at))
 			if !bytes.Equal(piece[:n], whole[at:min(at+size, len(whole))]) || err != nil && at+size < s.Len() {
-				t.Fatalf("%d bytes at %d: %d, %v", size, at, n, err)
+				t.Fatalf("ReadAt() of %d bytes at %d = %d, %v; want the slice's bytes", size, at, n, err)
 			}
 		}
 	}
@@ -220,7 +220,7 @@ func TestSliceOutlivesItsSegment(t *testing.T) {
 		t.Fatal(err)
 	}
 	if n, err := l.ApplyRetention(1, l.EndOffset()); n == 0 || err != nil {
-		t.Fatal(n, err)
+		t.Fatalf("ApplyRetention() = %d, %v; want a deletion", n, err)
 	}
 	if err := d.PurgeDeleted(1<<60, nil); err != nil {
 		t.Fatal(err)
@@ -243,21 +243,21 @@ func FuzzFiles(f *testing.F) {
 	f.Add([]byte("version=1\nnode.id=1\ncluster.id=x\n"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if es, err := batch.DecodeProducers(b); err == nil && !bytes.Equal(batch.AppendProducers(nil, es), b) {
-			t.Fatal("producers")
+			t.Fatal("the decoded producers encode to other bytes; want the input")
 		}
 		if es, err := logdir.DecodeEpochs(b); err == nil {
 			if again, err := logdir.DecodeEpochs(logdir.EncodeEpochs(es)); err != nil || len(again) != len(es) {
-				t.Fatal("epochs")
+				t.Fatal("the decoded epochs change when they are encoded and decoded again")
 			}
 		}
 		if es, err := logdir.DecodeOffsets(b); err == nil {
 			if again, err := logdir.DecodeOffsets(logdir.EncodeOffsets(es)); err != nil || len(again) != len(es) {
-				t.Fatal("offsets")
+				t.Fatal("the decoded offsets change when they are encoded and decoded again")
 			}
 		}
 		if id, err := logdir.DecodePartitionMetadata(b); err == nil {
 			if again, err := logdir.DecodePartitionMetadata(logdir.EncodePartitionMetadata(id)); err != nil || again != id {
-				t.Fatal("partition")
+				t.Fatal("the decoded topic id changes when it is encoded and decoded again")
 			}
 		}
 		_, _ = decodeTxnEntries(b)
@@ -354,7 +354,8 @@ func TestPowerCutKeepsRemovedBatchesInDamagedFiles(t *testing.T) {
 		}
 		before := stored()
 		if l := openLog(t, openDir(t, m)); l.EndOffset() != 3 || stored() != before {
-			t.Errorf("%s: end %d, %d of %d bytes left", name, l.EndOffset(), stored(), before)
+			t.Errorf("%s: the end is %d, and %d of %d bytes are left; want 3, and all bytes",
+				name, l.EndOffset(), stored(), before)
 		}
 	}
 }

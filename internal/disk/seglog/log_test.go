@@ -21,7 +21,7 @@ func TestAppendReadReopen(t *testing.T) {
 	appendBatches(t, l, 60)
 	want := readAll(t, l)
 	if l.SegmentCount() < 3 {
-		t.Fatalf("%d segments", l.SegmentCount())
+		t.Fatalf("SegmentCount() = %d; want at least 3", l.SegmentCount())
 	}
 	closed := func(d *Dir) error { return d.Close(7) }
 	for round, end := range []func(*Dir) error{closed, (*Dir).Abandon, closed} {
@@ -30,17 +30,18 @@ func TestAppendReadReopen(t *testing.T) {
 		}
 		d = openDir(t, fsys)
 		if clean, _ := d.CleanShutdown(); clean != (round != 1) {
-			t.Fatalf("round %d: clean %v", round, clean)
+			t.Fatalf("round %d: CleanShutdown() = %v; want false only in round 1", round, clean)
 		}
 		l = openLog(t, d)
 		if l.EndOffset() != 180 || l.LocalStart() != 0 {
-			t.Fatalf("round %d: %d to %d", round, l.LocalStart(), l.EndOffset())
+			t.Fatalf("round %d: the log has the offsets %d to %d; want 0 to 180",
+				round, l.LocalStart(), l.EndOffset())
 		}
 		if got := readAll(t, l); !bytes.Equal(got, want) {
 			t.Fatalf("round %d: %d bytes, want %d", round, len(got), len(want))
 		}
 		if e, o, err := l.EndOffsetForEpoch(2); e != 2 || o != 90 || err != nil {
-			t.Fatalf("epoch 2 ends at %d, %d, %v", e, o, err)
+			t.Fatalf("EndOffsetForEpoch(2) = %d, %d, %v; want 2, 90", e, o, err)
 		}
 	}
 	mustAppend(t, l, oneBatch(t, 180, 1, 5000, 9))
@@ -62,7 +63,8 @@ func TestReadEveryOffsetAndBound(t *testing.T) {
 			b, _ := s.AppendTo(nil)
 			s.Release()
 			if (len(b) > 0) != (from < bound && from/3 < bound/3) && bound%3 == 0 {
-				t.Fatalf("[%d, %d): %d bytes", from, bound, len(b))
+				t.Fatalf("Read(%d, %d) = %d bytes; want bytes exactly if a whole batch is in that range",
+					from, bound, len(b))
 			}
 			for rest := b; len(rest) > 0; {
 				var v batch.View
@@ -70,7 +72,8 @@ func TestReadEveryOffsetAndBound(t *testing.T) {
 					t.Fatal(err)
 				}
 				if v.LastOffset() < from || v.LastOffset() >= bound {
-					t.Fatalf("[%d, %d): batch %d..%d", from, bound, v.BaseOffset(), v.LastOffset())
+					t.Fatalf("Read(%d, %d) returned the batch %d..%d; want one that ends in that range",
+						from, bound, v.BaseOffset(), v.LastOffset())
 				}
 			}
 		}
@@ -87,6 +90,7 @@ func TestNewLogLeavesAnExistingSegmentAlone(t *testing.T) {
 	noErrors(t, m.MkdirAll("/data/t-0", 0o755), vfs.WriteInPlace(m, segmentFile(0), []byte("copied in"), true))
 	err := l.CreateOnDisk()
 	if b, _ := vfs.ReadFile(m, segmentFile(0)); !errors.Is(err, fs.ErrExist) || string(b) != "copied in" {
-		t.Errorf("%v; the segment holds %q", err, b)
+		t.Errorf("the error is %v, and the segment holds %q; want ErrExist, and the segment unchanged",
+			err, b)
 	}
 }

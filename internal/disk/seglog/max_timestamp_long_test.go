@@ -50,7 +50,7 @@ func checkRetentionWithOneFlippedBit(t *testing.T) {
 				scrubAll(t, l)
 			}
 			if got, err := l.ExpiredUpTo(newest+retention, end); got != NoOffset || err != nil {
-				t.Fatalf("seed %d: expired early, up to %d: %v", seed, got, err)
+				t.Fatalf("seed %d: ExpiredUpTo() before the deadline = %d, %v; want NoOffset", seed, got, err)
 			}
 			noErrors(t, d.Close(1))
 		}
@@ -59,7 +59,7 @@ func checkRetentionWithOneFlippedBit(t *testing.T) {
 		due := time.Now().UnixMilli() + maxClockSkewMs + retention + 1
 		first, _ := l.ExpiredUpTo(due, end)
 		if later, err := l.ExpiredUpTo(due+retention+1, end); first != end && later != end {
-			t.Fatalf("seed %d: never expires: %v", seed, err)
+			t.Fatalf("seed %d: ExpiredUpTo() after the deadline = %d, %v; want %d", seed, later, err, end)
 		}
 	}
 }

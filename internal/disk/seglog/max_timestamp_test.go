@@ -68,7 +68,7 @@ func TestRetentionWaitsAfterATransientErrorInItsCheck(t *testing.T) {
 		noErrors(t, err, l.ensureLoaded())
 		faults.Fail(vfstest.OpRead, segmentFile(0), n, vfstest.Fault{Err: syscall.ENOMEM})
 		if got, err := l.ExpiredUpTo(15_000, 4); got != NoOffset {
-			t.Errorf("read %d fails: expired up to %d: %v", n, got, err)
+			t.Errorf("read %d fails: ExpiredUpTo() = %d, %v; want NoOffset", n, got, err)
 		}
 	}
 }

@@ -21,7 +21,7 @@ func TestMoveSurvivesACrashAtEveryStep(t *testing.T) {
 		r := &moveFixture{t: t}
 		err := r.run(f)
 		if err != nil && !errors.Is(err, vfstest.ErrHalted) {
-			t.Fatalf("operation %d: %v", n, err)
+			t.Fatalf("halted at operation %d: run() = %v; want nil or ErrHalted", n, err)
 		}
 		for seed := range uint64(5) {
 			if err := r.check(m.AfterPowerLoss(seed)); err != nil {
@@ -63,7 +63,7 @@ func TestKillWhileCopyingReadsTheTailOnly(t *testing.T) {
 			t.Fatal(err)
 		}
 		if counted.bytesRead > maxRead {
-			t.Errorf("%d bytes read", counted.bytesRead)
+			t.Errorf("%d bytes were read; want at most %v", counted.bytesRead, maxRead)
 		}
 		for mv.Lag() > 0 {
 			if _, err := mv.Copy(1_000_000, 1<<20); err != nil {

@@ -157,12 +157,12 @@ func TestMoveToAFullDirectory(t *testing.T) {
 		err := r.run(f)
 		if r.mover != nil && r.log == r.mover.Target() {
 			if nth < 10 {
-				t.Fatalf("only %d writes", nth)
+				t.Fatalf("the move took %d writes; want at least 10", nth)
 			}
 			return
 		}
 		if !errors.Is(err, syscall.ENOSPC) || !errors.Is(err, ErrMoveTarget) {
-			t.Fatalf("write %d: %v", nth, err)
+			t.Fatalf("write %d fails: the move returned %v; want ENOSPC with ErrMoveTarget", nth, err)
 		}
 		f.Clear()
 		if err := r.append(5); err != nil {
@@ -170,11 +170,11 @@ func TestMoveToAFullDirectory(t *testing.T) {
 		}
 		if r.mover != nil {
 			if err := r.mover.Cancel(); err != nil {
-				t.Fatalf("write %d: %v", nth, err)
+				t.Fatalf("write %d fails: Cancel() = %v; want nil", nth, err)
 			}
 		}
 		if err := r.move(); err != nil || !bytes.Equal(readAll(t, r.log), r.all) {
-			t.Fatalf("write %d: second move: %v", nth, err)
+			t.Fatalf("write %d fails: the second move returned %v; want nil, and all batches", nth, err)
 		}
 	}
 	t.Error("the move needs more writes than the test fails")
@@ -217,7 +217,7 @@ func TestMoveFollowsTheLog(t *testing.T) {
 	want, aborted := readAll(t, r.log), fmt.Sprint(r.log.Aborted(25, 180))
 	epochs, _ := r.log.Epochs()
 	if lag := r.mover.Lag(); lag != 0 {
-		t.Fatalf("the copy is %d offsets behind", lag)
+		t.Fatalf("Lag() = %d; want 0", lag)
 	}
 	must(r.mover.SyncTarget())
 	must(r.mover.Finish())
@@ -264,7 +264,7 @@ func TestMoveKeepsDeletedRecordsDeleted(t *testing.T) {
 	}
 	l, err := r.to.Open(Spec{Topic: "t", ID: testID, Config: testConfig()})
 	if err != nil || l.LocalStart() != 25 || l.EndOffset() != 60 {
-		t.Fatalf("from %d to %d, %v", l.LocalStart(), l.EndOffset(), err)
+		t.Fatalf("Open() = a log from %d to %d, %v; want 25 to 60", l.LocalStart(), l.EndOffset(), err)
 	}
 }
 
@@ -290,7 +290,7 @@ func TestMoveKeepsOffsetsWithoutRecords(t *testing.T) {
 	}
 	l := r.mover.Target()
 	if l.LocalStart() != 77 || l.EndOffset() != 77 {
-		t.Fatalf("from %d to %d", l.LocalStart(), l.EndOffset())
+		t.Fatalf("the copy has the offsets %d to %d; want 77 to 77", l.LocalStart(), l.EndOffset())
 	}
 	if err := errors.Join(l.Append(1, oneBatch(t, 77, 3, 1, 0)), l.Append(1, oneBatch(t, 95, 3, 1, 0)), l.TruncateTo(90)); err != nil {
 		t.Fatal(err)
@@ -302,7 +302,7 @@ func TestMoveKeepsOffsetsWithoutRecords(t *testing.T) {
 		t.Fatal(err)
 	}
 	if end := r.mover.Target().EndOffset(); end != 90 {
-		t.Errorf("ends at %d", end)
+		t.Errorf("EndOffset() of the copy = %d; want 90", end)
 	}
 }
 

@@ -103,7 +103,7 @@ func TestMoveFollowsRewritesThatEpochsDoNotShow(t *testing.T) {
 		restart(disk)
 		play(disk)
 		if err := r.copyAll(1 << 20); err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: copyAll() = %v; want nil", name, err)
 		} else if got, want := readAll(t, r.mover.Target()), readAll(t, r.log); !bytes.Equal(got, want) {
 			t.Errorf("%s: the copy's %d bytes differ from the log's %d", name, len(got), len(want))
 		}

@@ -98,7 +98,8 @@ func TestReadersOfDamagedBaseOffsets(t *testing.T) {
 		for o := l.LocalStart(); o < l.EndOffset(); o++ {
 			s, err := l.Read(o, l.EndOffset(), 1<<20, true)
 			if err == nil && s.Len() == 0 {
-				t.Fatalf("seed %d: nothing at %d of %d", seed, o, l.EndOffset())
+				t.Fatalf("seed %d: Read(%d) of a log that ends at %d returned nothing; want a batch or an error",
+					seed, o, l.EndOffset())
 			}
 			s.Release()
 		}

@@ -65,7 +65,7 @@ func TestPinnedTimestampOfSecondHoleSurvivesSplice(t *testing.T) {
 	_, err := l.Splice(scrubAll(t, l)[0], first)
 	noErrors(t, err)
 	if newest, _, err := l.segments()[0].largestTimestamp(); newest < lateTime {
-		t.Errorf("the largest timestamp is %d, error %v", newest, err)
+		t.Errorf("largestTimestamp() = %d, %v; want at least %v", newest, err, lateTime)
 	}
 }
 
@@ -78,7 +78,8 @@ func TestPinnedTimestampCoversBatchesAfterDamagedLength(t *testing.T) {
 	editFile(t, disk, firstTimeIndex(), func([]byte) []byte { return nil })
 	l := openLoadedSpec(t, disk, spec)
 	if _, err := l.ApplyRetention(lateTime+10, l.EndOffset()); l.LocalStart() > lateOffset {
-		t.Errorf("retention moved the start to %d, error %v", l.LocalStart(), err)
+		t.Errorf("ApplyRetention() moved the start to %d, error %v; want at most %v",
+			l.LocalStart(), err, lateOffset)
 	}
 }
 
@@ -105,7 +106,8 @@ func TestPinnedTimestampAfterKilledSpliceAndLaterDamage(t *testing.T) {
 		editFile(t, disk, segmentFile(0), func(b []byte) []byte { clear(b[bytes.Index(b, second):][8:12]); return b })
 		l = openLoadedSpec(t, disk, spec)
 		if _, err := l.ApplyRetention(lateTime+10, l.EndOffset()); l.LocalStart() > lateOffset {
-			t.Errorf("killed after %d operations: start %d, error %v", n, l.LocalStart(), err)
+			t.Errorf("killed after %d operations: ApplyRetention() moved the start to %d, error %v; want at most %v",
+				n, l.LocalStart(), err, lateOffset)
 		}
 	}
 }

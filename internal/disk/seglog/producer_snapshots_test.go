@@ -53,7 +53,7 @@ func TestASnapshotThatWasNotWrittenSupersedesNone(t *testing.T) {
 	appendBatches(t, l, 1)
 	noErrors(t, l.RemoveSupersededSnapshots(l.EndOffset()))
 	if o, _, err := l.LatestProducerSnapshot(l.EndOffset()); err != nil || o != only {
-		t.Fatal(o, err)
+		t.Fatalf("LatestProducerSnapshot() = %d, %v; want %d", o, err, only)
 	}
 }
 
@@ -75,7 +75,7 @@ func TestACheckpointSyncsTheSnapshotOfARollWithoutDelayingFlushes(t *testing.T) 
 		noErrors(t, <-done)
 		for seed := range uint64(8) {
 			if at, _, err := openLog(t, openDir(t, disk.AfterPowerLoss(seed))).LatestProducerSnapshot(3); at != 3 {
-				t.Errorf("seed %d: the snapshot is at %d: %v", seed, at, err)
+				t.Errorf("seed %d: LatestProducerSnapshot(3) = %d, %v; want 3", seed, at, err)
 			}
 		}
 	})

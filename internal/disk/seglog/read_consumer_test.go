@@ -90,7 +90,7 @@ func TestReadForConsumerSendsALastEmptiedBatchOfALaterPartition(t *testing.T) {
 	s, err := l.ReadForConsumer(0, l.EndOffset(), 1<<20, false)
 	defer s.Release()
 	if err != nil || s.Len() != batch.HeaderSize {
-		t.Errorf("the reply has %d bytes: %v", s.Len(), err)
+		t.Errorf("ReadForConsumer() = %d bytes, %v; want one empty batch", s.Len(), err)
 	}
 }
 

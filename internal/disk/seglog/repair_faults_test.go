@@ -44,7 +44,8 @@ func TestReadErrorInRescanKeepsTimestamps(t *testing.T) {
 		_, ok, errLookup := l.OffsetForTime(newest, new(batch.Decompressor))
 		_, err = l.ApplyRetention(newest+10, l.EndOffset())
 		if !ok && errLookup == nil || l.LocalStart() > last {
-			t.Errorf("read %d failed: lookup %t, start %d of %d, error %v", n, ok, l.LocalStart(), l.EndOffset(), err)
+			t.Errorf("read %d failed: lookup %t, start %d of %d, error %v; want a result or an error, and a start up to %v",
+				n, ok, l.LocalStart(), l.EndOffset(), err, last)
 		}
 	}
 }
@@ -82,7 +83,8 @@ func TestKilledSpliceKeepsTimestamp(t *testing.T) {
 					cfg.RetentionMs = 100_000
 					l.SetConfig(cfg)
 					if _, err = l.ApplyRetention(newest+10, l.EndOffset()); err != nil || l.LocalStart() > 6 {
-						t.Errorf("killed after %d operations: start %d, error %v", n, l.LocalStart(), err)
+						t.Errorf("killed after %d operations: ApplyRetention() moved the start to %d, error %v; want at most 6",
+							n, l.LocalStart(), err)
 					}
 				}
 			}

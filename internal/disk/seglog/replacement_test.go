@@ -55,7 +55,7 @@ func TestReplacement_CompletesALog(t *testing.T) {
 	l.compaction.setCleaned(2)
 	noErrors(t, d.saveCheckpoints(), fsys.Remove(segmentFile(1)))
 	if u := l.FindUnreadable("", 0, 0); !errors.Is(u.Err, fs.ErrNotExist) || u.Range.First != 1 || u.Unwritable {
-		t.Errorf("found %+v", u)
+		t.Errorf("FindUnreadable() = %+v; want a missing file at offset 1 of a writable log", u)
 	}
 	r, swapped, err := replace(l, batches)
 	noErrors(t, err, r.CheckCurrent())
@@ -64,10 +64,11 @@ func TestReplacement_CompletesALog(t *testing.T) {
 		t.Error("the new log differs")
 	}
 	if !slices.Equal(got.epochs.entries(), l.epochs.entries()) || got.CleanedOffset() != 0 {
-		t.Errorf("epochs %v, cleaned offset %d", got.epochs.entries(), got.CleanedOffset())
+		t.Errorf("the new log has the epochs %v and the cleaned offset %d; want %v and 0",
+			got.epochs.entries(), got.CleanedOffset(), l.epochs.entries())
 	}
 	if err := l.Roll(0); !errors.Is(err, ErrClosed) {
-		t.Errorf("the old log answers %v", err)
+		t.Errorf("Roll() of the old log = %v; want ErrClosed", err)
 	}
 }
 
@@ -95,7 +96,7 @@ func TestReplacement_OfALogThatIsNotOpen(t *testing.T) {
 	_, err := r.Install(5)
 	noErrors(t, err)
 	if l = openLog(t, d); l.LocalStart() != 1 || l.EndOffset() != 5 {
-		t.Errorf("the log has the offsets %d to %d", l.LocalStart(), l.EndOffset())
+		t.Errorf("the log has the offsets %d to %d; want 1 to 5", l.LocalStart(), l.EndOffset())
 	}
 }
 
@@ -105,7 +106,7 @@ func TestReplacement_NoticesATruncation(t *testing.T) {
 	r := l.dir.StartReplacement(l.spec, l, noProducers)
 	noErrors(t, l.TruncateTo(2))
 	if err := r.CheckCurrent(); !errors.Is(err, ErrChanged) {
-		t.Errorf("got %v", err)
+		t.Errorf("CheckCurrent() = %v; want ErrChanged", err)
 	}
 }
 

@@ -36,17 +36,19 @@ func TestReserveReleasesWhatIsNeededAndComesBeforeAppends(t *testing.T) {
 		full := limit(m.Usage())
 		m.SetLimit(full)
 		if err := r.Use(func() error { return vfs.WriteInPlace(m, "/data/x", make([]byte, 20<<10), false) }); err != nil {
-			t.Fatalf("%s: %v", name, err)
+			t.Fatalf("%s: a write with Use() = %v; want nil", name, err)
 		}
 		if used := limit(m.Usage()); used != full || !r.Depleted() {
-			t.Errorf("%s: %+v of %+v are in use; depleted: %v", name, used, full, r.Depleted())
+			t.Errorf("%s: %+v of %+v are in use, and Depleted() = %v; want all, and true",
+				name, used, full, r.Depleted())
 		}
 		if err := l.Append(0, oneBatch(t, 180, 1, 5000, 9)); vfs.LacksSpace(err) != (name == "bytes") {
 			t.Errorf("%s: an append while the reserve is depleted: %v", name, err)
 		}
 		err := errors.Join(m.Remove("/data/x"), r.AdmitAppend())
 		if r.Refill(); err != nil || r.Depleted() || limit(m.Usage()) != full {
-			t.Errorf("%s: with free space: %v, %+v", name, err, m.Usage())
+			t.Errorf("%s: with free space, the error is %v and the usage %+v; want nil, and a refilled reserve",
+				name, err, m.Usage())
 		}
 	}
 }
@@ -56,11 +58,11 @@ func TestDeletedFilesAreRemovedBeforeTheReserveIsUsed(t *testing.T) {
 	m := vfs.NewMem()
 	l, r := openWithReserve(t, m)
 	if n, err := l.DeleteBefore(l.EndOffset()); n == 0 || err != nil {
-		t.Fatal(n, err)
+		t.Fatalf("DeleteBefore() = %d, %v; want a deletion", n, err)
 	}
 	m.SetLimit(m.Usage())
 	if err := l.RetryIfDiskFull(func() error { return l.Roll(0) }); err != nil || r.Depleted() {
-		t.Errorf("%v; depleted: %v", err, r.Depleted())
+		t.Errorf("Roll() = %v, with Depleted() = %v; want nil and false", err, r.Depleted())
 	}
 }
 
@@ -77,10 +79,10 @@ func TestSegmentsAreDeletedOnAFullDisk(t *testing.T) {
 	}
 	err := l.RollWithoutSnapshot(0)
 	if _, errDelete := l.DeleteBefore(180); errors.Join(err, errDelete) != nil {
-		t.Fatal(err, errDelete)
+		t.Fatalf("DeleteBefore() = %v, after the error %v; want no errors", errDelete, err)
 	}
 	if l = openLog(t, openDir(t, m.AfterKill())); l.LocalStart() != 180 || l.EndOffset() != 180 {
-		t.Errorf("%d to %d", l.LocalStart(), l.EndOffset())
+		t.Errorf("the log has the offsets %d to %d; want 180 to 180", l.LocalStart(), l.EndOffset())
 	}
 }
 
@@ -93,6 +95,7 @@ func TestAppendThatFillsTheDiskLeavesNothing(t *testing.T) {
 	m.SetLimit(m.Usage())
 	err := l.Append(0, oneBatch(t, 3, 1000, 1000, 0))
 	if b, _ := vfs.ReadFile(m, l.active().filePath(logdir.SuffixLog)); !vfs.LacksSpace(err) || len(b) != len(readAll(t, l)) {
-		t.Errorf("%v; the segment has %d bytes", err, len(b))
+		t.Errorf("the error is %v, and the segment has %d bytes; want a lack of space, and only the readable batches",
+			err, len(b))
 	}
 }

@@ -41,7 +41,7 @@ func TestScrubAndSplice(t *testing.T) {
 	editFile(t, m, segmentFile(0), func(b []byte) []byte { b[bytes.Index(b, []byte("original"))]++; return b })
 	holes := scrubAll(t, l)
 	if len(holes) != 1 || holes[0].First != 3 || holes[0].Next != 6 {
-		t.Fatalf("holes %v", holes)
+		t.Fatalf("the scrub found the holes %v; want one from offset 3 to 6", holes)
 	}
 	for name, entries := range map[string][]byte{
 		"removed":       nil,
@@ -50,15 +50,15 @@ func TestScrubAndSplice(t *testing.T) {
 		"other records": build("the next", batch.Record{OffsetDelta: 1}, batch.Record{OffsetDelta: 2}),
 	} {
 		if _, err := l.Splice(holes[0], entries); !errors.Is(err, ErrCopyDiffers) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Splice() = %v; want ErrCopyDiffers", name, err)
 		}
 	}
 	if replay, err := l.Splice(holes[0], original); err != nil || replay || len(scrubAll(t, l)) > 0 {
-		t.Fatalf("replay %t, holes %v, %v", replay, l.Holes(), err)
+		t.Fatalf("Splice() = %t, %v, and left the holes %v; want false, nil and none", replay, err, l.Holes())
 	}
 	noErrors(t, d.Close(1))
 	if !bytes.Equal(readAll(t, openLog(t, openDir(t, m))), want) {
-		t.Error("wrong records")
+		t.Error("the records after a restart differ from the original ones")
 	}
 }
 
@@ -75,7 +75,7 @@ func TestSpliceEndsARunningCompaction(t *testing.T) {
 	_, err = l.Splice(scrubAll(t, l)[0], oneBatch(t, 6, 3, 1020, 0))
 	noErrors(t, err)
 	if err := round.Finish(30); !errors.Is(err, ErrChanged) {
-		t.Errorf("a compaction that began before the repair: %v", err)
+		t.Errorf("Finish() of a compaction that began before the repair = %v; want ErrChanged", err)
 	}
 	round, err = l.StartCleaning(0)
 	noErrors(t, err)
@@ -99,7 +99,7 @@ func TestSpliceDropsAnAbortThatWasACommit(t *testing.T) {
 	replay, err := l.Splice(scrubAll(t, l)[0], commit)
 	noErrors(t, err)
 	if got, err := l.Aborted(0, 3); err != nil || len(got) > 0 || !replay {
-		t.Errorf("aborted %v, replay %t, %v", got, replay, err)
+		t.Errorf("Aborted() = %v, %v, with needsReplay = %t; want none, and true", got, err, replay)
 	}
 }
 
@@ -111,7 +111,7 @@ func TestSpliceAsksForAReplayIfDamageLookedTransactional(t *testing.T) {
 	original := oneBatch(t, 6, 3, 1020, 0)
 	editFile(t, m, segmentFile(0), func(b []byte) []byte { b[bytes.Index(b, original)+22] ^= 0x10; return b })
 	if replay, err := l.Splice(scrubAll(t, l)[0], original); !replay || err != nil {
-		t.Errorf("replay %t, %v", replay, err)
+		t.Errorf("Splice() = %t, %v; want true, nil", replay, err)
 	}
 }
 

@@ -64,7 +64,7 @@ func TestStandaloneLogRefusesToOpenWithDamage(t *testing.T) {
 	m, spec, _ := standaloneLog(t)
 	bases := segmentBases(t, m)
 	if len(bases) < 3 {
-		t.Fatal(bases)
+		t.Fatalf("the segments start at %v; want at least 3", bases)
 	}
 	for k, base := range bases {
 		name, raw := readLogFile(t, m, base)
@@ -96,7 +96,8 @@ func checkRefusesToOpen(t *testing.T, m *vfs.Mem, spec Spec, name string, pos, b
 		_, err = OpenStandalone(m, "/data", spec, quietOptions)
 		if !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), name) ||
 			!strings.Contains(err.Error(), fmt.Sprintf("at position %d,", pos)) {
-			t.Fatalf("byte %d of the batch at %d of %s: %v", byteInBatch, pos, name, err)
+			t.Fatalf("byte %d of the batch at %d of %s: OpenStandalone() = %v; want ErrCorrupt with the file and the position",
+				byteInBatch, pos, name, err)
 		}
 		if fmt.Sprint(readLogFiles(t, m)) != before {
 			t.Fatalf("byte %d of the batch at %d of %s: a log file was changed", byteInBatch, pos, name)
@@ -125,7 +126,7 @@ func TestStandaloneLogTruncatesATornTail(t *testing.T) {
 			}
 			l, err := OpenStandalone(torn, "/data", spec, quietOptions)
 			if err != nil {
-				t.Fatal(n, err)
+				t.Fatalf("torn after %v bytes: OpenStandalone() = %v; want nil", n, err)
 			}
 			if got := readAll(t, l); !bytes.Equal(got, kept) {
 				t.Fatalf("torn after %d of %d: %d bytes, want %d", n, len(raw), len(got), len(kept))

@@ -64,13 +64,15 @@ func TestSurveyOfAMissingSegment(t *testing.T) {
 	f := s.Folders[0]
 	if !s.Clean || s.BrokerEpoch != 7 || s.RecoveryPoints[tp] != 900 || !f.IsNamedAfter(tp) || !f.HasData() ||
 		f.End() != 900 || f.FirstEpochStart != 0 || len(f.OrphanIndexes) != 1 || f.TopicID != testID {
-		t.Fatalf("%+v\n%+v", s, f)
+		t.Fatalf("the survey found %+v\n%+v\nwant a clean shutdown in epoch 7, and a log up to 900 with one orphan index",
+			s, f)
 	}
 	s.BrokerEpoch = -1
 	noErrors(t, survey.Save(m, s), survey.RenameToStray(m, f))
 	d := openDir(t, m)
 	if clean, epoch := d.CleanShutdown(); !clean || epoch != -1 || len(d.Strays()) != 1 {
-		t.Errorf("clean %t, epoch %d, strays %v", clean, epoch, d.Strays())
+		t.Errorf("CleanShutdown() = %t, %d, with the strays %v; want true, -1 and one stray",
+			clean, epoch, d.Strays())
 	}
 }
 
@@ -81,10 +83,10 @@ func TestReadBatchesTellsATornTailFromDamage(t *testing.T) {
 	editFile(t, m, segmentFile(300), func(b []byte) []byte { b[200]++; return b })
 	each := func(batch.View) error { count++; return nil }
 	if torn, err := ReadBatches(m, segmentFile(0), each); !torn || err != nil || count != 99 {
-		t.Errorf("torn %t after %d batches, %v", torn, count, err)
+		t.Errorf("ReadBatches() = %t, %v after %d batches; want true, nil after 99", torn, err, count)
 	}
 	if _, err := ReadBatches(m, segmentFile(300), each); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("damage in the middle: %v", err)
+		t.Errorf("ReadBatches() with damage in the middle = %v; want ErrCorrupt", err)
 	}
 }
 
@@ -96,7 +98,7 @@ func TestSaveTopicID(t *testing.T) {
 	appendBatches(t, l, 1)
 	noErrors(t, d.Close(7), survey.SaveTopicID(disk, survey.Folder(disk, l.Path()), id))
 	if f := survey.Folder(disk, l.Path()); f.Err != nil || f.TopicID != id || !f.HasData() {
-		t.Errorf("the folder is %+v", f)
+		t.Errorf("Folder() = %+v; want data, and the topic id %x", f, id)
 	}
 	if openDir(t, disk).MayHaveLostWrites() {
 		t.Error("the directory no longer counts as cleanly closed")

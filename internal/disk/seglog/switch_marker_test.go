@@ -38,7 +38,7 @@ func TestOnlyTheCurrentFolderLosesItsSwitchMarker(t *testing.T) {
 		}
 		f.Fail(c.op, c.path, 1, vfstest.Fault{Err: syscall.EIO, Forever: true})
 		if err := r.mover.Finish(); (err == nil) != c.moved {
-			t.Fatalf("%s: %v", name, err)
+			t.Fatalf("%s: Finish() = %v; want success: %t", name, err, c.moved)
 		}
 		current, other := r.from, r.to
 		if c.moved {

@@ -39,7 +39,8 @@ func TestTiered_LocalDeletionKeepsTheLogStartAndItsEpochs(t *testing.T) {
 	l, batches := openTiered(t)
 	l.PinLeaderStart()
 	if _, err := l.DeleteBefore(4); err != nil || l.LocalStart() != 4 || l.LogStart() != 0 {
-		t.Fatalf("local start %d, log start %d: %v", l.LocalStart(), l.LogStart(), err)
+		t.Fatalf("after DeleteBefore(4): local start %d, log start %d, error %v; want 4, 0 and nil",
+			l.LocalStart(), l.LogStart(), err)
 	}
 	wantEpochs(t, l, EpochEntry{Epoch: 0, Start: 0}, EpochEntry{Epoch: 1, Start: 2}, EpochEntry{Epoch: 2, Start: 4})
 	for from, want := range map[batch.Offset]int{0: len(batches[2]), 5: len(batches[2]), 6: 0} {
@@ -54,7 +55,7 @@ func TestTiered_ExportDescribesASealedSegment(t *testing.T) {
 	l, batches := openTiered(t)
 	sealed, err := l.SealedSegmentsFrom(3)
 	if err != nil || len(sealed) != 2 || sealed[0].Base != 2 || sealed[0].End != 4 {
-		t.Fatalf("sealed segments %+v: %v", sealed, err)
+		t.Fatalf("SealedSegmentsFrom(3) = %+v, %v; want two, the first from 2 to 4", sealed, err)
 	}
 	e, err := sealed[0].Export()
 	if err != nil {
@@ -65,13 +66,14 @@ func TestTiered_ExportDescribesASealedSegment(t *testing.T) {
 	history, _ := DecodeEpochs(e.EpochFile)
 	if !bytes.Equal(data, batches[1]) || !slices.Equal(e.Epochs, []EpochEntry{{Epoch: 1, Start: 2}}) ||
 		!slices.Equal(history, []EpochEntry{{Epoch: 0, Start: 0}, {Epoch: 1, Start: 2}}) {
-		t.Errorf("exported %+v with the epochs %v", e, history)
+		t.Errorf("Export() = %+v with the epoch file %v; want the second batch in epoch 1, and epochs 0 and 1 in the file",
+			e, history)
 	}
 	if newest, err := sealed[0].RetentionTime(1000); newest != e.MaxTimestamp || err != nil {
 		t.Errorf("timestamp %d (%v), want %d", newest, err, e.MaxTimestamp)
 	}
 	if _, err := l.DeleteBefore(4); err != nil || sealed[0].IsCurrent() || !sealed[1].IsCurrent() {
-		t.Errorf("the deletion does not show: %v", err)
+		t.Errorf("DeleteBefore(4) = %v; want nil, and IsCurrent() false only for the deleted segment", err)
 	}
 }
 
@@ -82,7 +84,8 @@ func TestTiered_RestartAfterARemotePrefix(t *testing.T) {
 		LogStart: 1, Epochs: []EpochEntry{{Epoch: 3, Start: 8}, {Epoch: 4, Start: 10}}, Producers: batch.AppendProducers(nil, nil),
 	}
 	if err := l.ResetAfterRemotePrefix(prefix, 10); err != nil || l.LogStart() != 1 || l.LocalStart() != 10 {
-		t.Fatalf("local start %d, log start %d: %v", l.LocalStart(), l.LogStart(), err)
+		t.Fatalf("after the reset: local start %d, log start %d, error %v; want 10, 1 and nil",
+			l.LocalStart(), l.LogStart(), err)
 	}
 	wantEpochs(t, l, EpochEntry{Epoch: 3, Start: 8})
 	if err := l.PrependEpochs([]EpochEntry{{Epoch: 0, Start: 0}}, EpochEntry{Epoch: 3, Start: 9}); !errors.Is(err, ErrChanged) {
@@ -93,7 +96,7 @@ func TestTiered_RestartAfterARemotePrefix(t *testing.T) {
 	}
 	wantEpochs(t, l, EpochEntry{Epoch: 0, Start: 1}, EpochEntry{Epoch: 3, Start: 7})
 	if got, err := l.remotePrefix(10); err != nil || got.LogStart != 1 || !bytes.Equal(got.Producers, prefix.Producers) {
-		t.Errorf("the prefix is %+v: %v", got, err)
+		t.Errorf("remotePrefix(10) = %+v, %v; want %+v", got, err, prefix)
 	}
 }
 
@@ -103,13 +106,14 @@ func TestMemorySlice(t *testing.T) {
 	s := MemorySlice(entry)
 	defer s.Release()
 	if data, err := s.AppendTo(nil); !bytes.Equal(data, entry) || err != nil || !s.InMemory() || s.File() != nil {
-		t.Errorf("read %d of %d bytes: %v", len(data), len(entry), err)
+		t.Errorf("AppendTo() = %d of %d bytes, %v; want all, from a slice in memory without a file",
+			len(data), len(entry), err)
 	}
 	if info, ok := segscan.ParseHeader(entry, 0, int64(len(entry))); !ok || info.Base != 4 || info.Last != 5 || info.Epoch != 7 {
-		t.Errorf("parsed %+v", info)
+		t.Errorf("ParseHeader() = %+v; want the offsets 4 to 5 in epoch 7", info)
 	}
 	if got, found, err := FindTimeInBatch(entry, 0, 5, nil); !found || got.Offset != 5 {
-		t.Errorf("found %+v: %v", got, err)
+		t.Errorf("FindTimeInBatch() = %+v, %v; want offset 5", got, err)
 	}
 }
 

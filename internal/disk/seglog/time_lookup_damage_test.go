@@ -46,7 +46,8 @@ func TestTimeSearchDuringTruncation(t *testing.T) {
 	hooked.before = func() { noErrors(t, l.TruncateTo(6000)) }
 	_, _, err := l.OffsetForTime(lateTime, new(batch.Decompressor))
 	if hooked.before != nil || errors.Is(err, ErrCorrupt) {
-		t.Errorf("undamaged log, truncated %v: %v", hooked.before == nil, err)
+		t.Errorf("the undamaged log was truncated: %v, and OffsetForTime() = %v; want true, and no ErrCorrupt",
+			hooked.before == nil, err)
 	}
 }
 

@@ -62,7 +62,8 @@ func TestTimeSearchBesideLongerStrayTail(t *testing.T) {
 		l := openLoadedSpec(t, disk, spec)
 		for range 2 {
 			if got, _, err := l.OffsetForTime(lateTime+5, new(batch.Decompressor)); err != nil || got.Offset != lateOffset+3 {
-				t.Errorf("%d stray bytes: offset %d, error %v", stray, got.Offset, err)
+				t.Errorf("%d stray bytes: OffsetForTime() = offset %d, %v; want %v",
+					stray, got.Offset, err, lateOffset+3)
 			}
 		}
 	}

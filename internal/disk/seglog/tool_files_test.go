@@ -27,13 +27,13 @@ func TestFilesThatToolsExpectExistWhileTheLogIsOpen(t *testing.T) {
 	appendBatches(t, l, 10)
 	err := l.dir.Checkpoint(1)
 	if b, _ := vfs.ReadFile(m, index); err != nil || len(b) == 0 || len(b) != l.active().offsetIndex.count()*logindex.OffsetEntrySize {
-		t.Errorf("after a checkpoint, the index has %d bytes: %v", len(b), err)
+		t.Errorf("after a checkpoint, the index has %d bytes, error %v; want all its entries", len(b), err)
 	}
 	// A killed process of an earlier release leaves no index files.
 	m = m.AfterKill()
 	err = errors.Join(m.Remove(names[0]), m.Remove(names[1]))
 	openLog(t, openDir(t, m))
 	if _, errStat := m.Stat(index); errors.Join(err, errStat) != nil {
-		t.Error(err, errStat)
+		t.Errorf("the error is %v, and Stat() of the index = %v; want no errors", err, errStat)
 	}
 }

@@ -20,7 +20,7 @@ func TestZeroedTxnIndexAbortsNothing(t *testing.T) {
 	name := l.active().filePath(logdir.SuffixTxnIndex)
 	noErrors(t, l.Flush(), l.dir.saveCheckpoints(), vfs.WriteFile(m, name, make([]byte, logindex.TxnEntrySize)))
 	if got, err := openLog(t, openDir(t, m.AfterPowerLoss(1))).Aborted(0, 6); len(got) > 0 || err != nil {
-		t.Error(got, err)
+		t.Errorf("Aborted() after a power loss = %v, %v; want none", got, err)
 	}
 }
 
@@ -40,6 +40,7 @@ func TestAbortSurvivesALackOfDescriptors(t *testing.T) {
 	appendBatches(t, l, 1)
 	noErrors(t, d.Close(1))
 	if after, err := openLog(t, openDir(t, m)).Aborted(0, 6); len(during) != 1 || !slices.Equal(during, after) {
-		t.Errorf("aborted %v, then %v, %v", during, after, err)
+		t.Errorf("Aborted() = %v, and after a restart %v, %v; want the same one transaction",
+			during, after, err)
 	}
 }
