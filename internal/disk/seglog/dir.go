@@ -316,17 +316,18 @@ func (d *Dir) open(s Spec, future bool) (*Log, error) {
 	l := newLog(d, s, name)
 	l.isFuture.Store(future)
 	if found && compacted {
-		l.cleanedOffset.Store(int64(cleaned))
+		l.compaction.setCleaned(cleaned)
 	}
 	if found {
-		if err := l.openExistingWithStart(start, hasStart, recoveryPoint, hasRecoveryPoint); err != nil {
+		ld := loader{log: l}
+		if err := ld.openExistingWithStart(start, hasStart, recoveryPoint, hasRecoveryPoint); err != nil {
 			return nil, l.wrapErr("open", err)
 		}
 		l.verifyDamageHints()
 		// Only the .deleted files, which are gone now, showed why the epochs begin before the first segment.
 		_ = l.SaveEpochStart() // A checkpoint repeats a failed write.
 	} else {
-		l.loaded.Store(true)
+		l.life.markLoaded()
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -341,130 +342,6 @@ func (d *Dir) open(s Spec, future bool) (*Log, error) {
 	d.logs[tp] = l
 	d.queue.push(l)
 	return l, nil
-}
-
-// openExistingWithStart calls openExisting, and sets LocalStart and LeaderStart. start is the log's entry in
-// the checkpoint of start offsets, if hasStart is set.
-func (l *Log) openExistingWithStart(
-	start batch.Offset, hasStart bool, recoveryPoint batch.Offset, hasRecoveryPoint bool,
-) error {
-	l.start.Store(int64(start))
-	if !hasStart && (l.Tiered() || l.spec.topicConfigUnknown) {
-		var err error
-		if start, err = l.assumedLogStart(); err != nil {
-			return err
-		}
-	}
-	l.leaderStart.Store(&start) // While a tiered log loads, it keeps the epochs from this offset on.
-	if err := l.openExisting(recoveryPoint, hasRecoveryPoint); err != nil {
-		return err
-	}
-	// A killed process may have created, renamed or removed files without a sync. The log now relies on the
-	// names that it found, so a later power loss must not undo them, and bring truncated segments back.
-	if !l.dir.cleanShutdown {
-		if err := l.dir.fs.SyncDir(l.Path()); err != nil {
-			return err
-		}
-	}
-	if start < l.LocalStart() && (hasStart || l.Tiered()) {
-		l.leaderStart.Store(&start)
-		l.durableStart.Store(int64(start))
-	} else {
-		l.leaderStart.Store(nil)
-	}
-	return nil
-}
-
-// openExisting opens a log that is on disk. recoveryPoint is its entry in the checkpoint, if hasRecoveryPoint
-// is set. How much is read depends on how the last run ended:
-//
-//   - After a clean shutdown, the recovery point is the end of the log, and loading waits for the first use.
-//     If the recovery point is before the active segment or the start offset, the log is loaded now.
-//   - After a kill, the indexes are trusted and only the last batches are verified. See boot.go.
-//   - After a power loss, all batches from the recovery point on are verified.
-//   - Without a recovery point, the whole log is verified.
-func (l *Log) openExisting(recoveryPoint batch.Offset, hasRecoveryPoint bool) error {
-	d := l.dir
-	err := l.matchTopicID()
-	if err != nil {
-		return err
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err := l.listFolder(); err != nil {
-		return err
-	}
-	s := l.active()
-	switch {
-	case s == nil:
-		l.end.Store(l.start.Load())
-		l.recoveryPoint.Store(l.start.Load())
-		l.loaded.Store(true)
-		return l.dropSnapshots(func(o batch.Offset) bool { return o > l.EndOffset() })
-	case d.cleanShutdown && hasRecoveryPoint && recoveryPoint >= max(s.base, l.LocalStart()):
-		l.end.Store(int64(recoveryPoint))
-		l.recoveryPoint.Store(int64(recoveryPoint))
-		return nil
-	case d.cleanShutdown && hasRecoveryPoint:
-		l.recoveryPoint.Store(math.MaxInt64) // A clean shutdown has synced everything.
-		err = l.ensureLoadedLocked()
-		l.recoveryPoint.Store(l.end.Load())
-		l.closeSegmentFiles()
-		return err
-	}
-	defer l.closeSegmentFiles()
-	// Verification may begin before the log start, because the owner's replay also reads those batches.
-	if hasRecoveryPoint {
-		l.recovery.from = max(recoveryPoint, l.FirstSegmentBase())
-	}
-	l.recoveryPoint.Store(int64(l.recovery.from))
-	switch {
-	case d.MayHaveLostWrites() && !d.isOffline(l.topicPartition()):
-		l.recovery.mode = verifyUnsynced
-	case hasRecoveryPoint:
-		l.recovery.mode = verifyTails
-	default:
-		l.recovery.mode = verifyBatches
-	}
-	if err = l.ensureLoadedLocked(); err == nil && d.cleanShutdown {
-		l.recoveryPoint.Store(l.end.Load())
-	}
-	if err == nil && l.EndOffset() < recoveryPoint {
-		l.recordShortening()
-	}
-	return err
-}
-
-// matchTopicID compares the topic id in the folder's partition.metadata with Spec.ID. If the Spec has no id,
-// it takes the folder's. If the folder has no id, Spec.ID is written to it, unless RequireTopicID is set.
-func (l *Log) matchTopicID() error {
-	var none [16]byte
-	switch id, err := sidefile.ReadTopicID(l.dir.fs, l.Path()); {
-	case err != nil || id == l.spec.ID:
-		return err
-	case l.spec.ID == none:
-		l.spec.ID = id
-		return nil
-	case id != none:
-		return fmt.Errorf("%s: %w: found %x, expected %x", l.filePath(logdir.FilePartitionMetadata), ErrTopicIDMismatch, id, l.spec.ID)
-	case l.dir.opts.RequireTopicID:
-		return fmt.Errorf("%s is missing, so the folder may be a deleted topic's; the folder will be checked at the node's next startup",
-			l.filePath(logdir.FilePartitionMetadata))
-	}
-	// If the disk is full, the log opens without partition.metadata, because retention can free space only in an
-	// open log. A later startup writes the file.
-	if err := l.writePartitionMetadata(); !vfs.LacksSpace(err) {
-		return err
-	}
-	return nil
-}
-
-// closeSegmentFiles closes the files of all segments, to save file descriptors: a startup may recover
-// thousands of logs, of which only a few are used afterwards.
-func (l *Log) closeSegmentFiles() {
-	for _, s := range l.segments() {
-		s.closeFiles()
-	}
 }
 
 // OpenStandalone opens a standalone log in the directory parent. It takes no lock and uses no checkpoints, so

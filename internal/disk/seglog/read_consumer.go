@@ -2,7 +2,6 @@ package seglog
 
 import (
 	"errors"
-	"sort"
 
 	"github.com/kalda/kalda/internal/disk/segscan"
 	"github.com/kalda/kalda/internal/format/batch"
@@ -16,10 +15,10 @@ import (
 // The slice also ends before what endBeforeUnreadable finds. That check reads every header, and is skipped
 // for batches that this process has appended after its last empty one, which most fetches ask for.
 func (l *Log) ReadForConsumer(from, bound batch.Offset, maxBytes int, minOne bool) (Slice, error) {
-	mayHaveFillers := int64(from) < l.emptyEnd.Load()
+	mayHaveFillers := l.end.emptyBatchAppendedFrom(from)
 	s, err := l.Read(from, bound, maxBytes, minOne)
 	for err == nil && s.length > 0 {
-		epochs := l.epochsStartingIn(from, bound)
+		epochs := l.epochs.startingIn(from, bound)
 		// Skip the header scan if the first batch has records (a batch without records has the size of a header)
 		// and no epoch starts in the range. firstBatchSize is 0 (unknown) only for a recent append, which was
 		// located in memory. After the last empty batch, it is known to have records without a disk read.
@@ -40,7 +39,8 @@ func (l *Log) ReadForConsumer(from, bound batch.Offset, maxBytes int, minOne boo
 		}
 		from = last.Last + 1
 		next, nextErr := l.Read(from, bound, maxBytes, minOne)
-		if nextErr != nil || next.length == 0 && (minOne || from >= bound) { // The next fetch will report nextErr.
+		nothingFollows := next.length == 0 && (minOne || from >= bound)
+		if nextErr != nil || nothingFollows { // The next fetch will report nextErr.
 			next.Release()
 			s.pos, s.length, s.endsEarly = last.Pos, batch.HeaderSize, true
 			break
@@ -73,7 +73,7 @@ func (s *Slice) endBeforeUnreadable() error {
 	for h := &sc.Header; sc.Next(); {
 		isEmpty := isEmptyBatch(h)
 		isFiller := isEmpty && sc.HeaderBytes().ProducerID() < 0
-		if wasEmpty && isFiller || wasFiller && isEmpty {
+		if (wasEmpty && isFiller) || (wasFiller && isEmpty) {
 			beforePair := int(h.Pos-s.pos) - batch.HeaderSize
 			s.length, s.endsEarly = max(beforePair, batch.HeaderSize), true // The slice must keep a batch.
 			return nil
@@ -81,16 +81,6 @@ func (s *Slice) endBeforeUnreadable() error {
 		wasEmpty, wasFiller = isEmpty, isFiller
 	}
 	return s.endAtUsableLen(sc)
-}
-
-// epochsStartingIn returns the leader epochs, other than epoch 0, that start in the offsets [from, bound).
-func (l *Log) epochsStartingIn(from, bound batch.Offset) []EpochEntry {
-	all := l.epochs.entries()
-	if len(all) > 0 && all[0].Epoch == 0 { // Compaction keeps the first batch of every epoch except epoch 0.
-		all = all[1:]
-	}
-	all = all[sort.Search(len(all), func(i int) bool { return all[i].Start >= from }):]
-	return all[:sort.Search(len(all), func(i int) bool { return all[i].Start >= bound })]
 }
 
 // lastEmptyBatch returns the last of the consecutive empty batches that start at file position pos and end

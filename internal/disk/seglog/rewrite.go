@@ -23,8 +23,8 @@ var ErrChanged = errors.New("the log changed during the operation")
 // Finish or Discard.
 type Rewriting struct {
 	c          *Cleaning
-	oldSegs    []*segment
-	newSegs    []*segment
+	oldSegs    segmentList
+	newSegs    segmentList
 	nextOffset batch.Offset // the offset after the last appended batch
 	buf        []byte       // batches that are not written yet
 	pos        int64        // the position of buf in the last new segment
@@ -34,7 +34,7 @@ type Rewriting struct {
 // if another rewrite of the log is under way.
 func (c *Cleaning) Rewrite(i, n int) (*Rewriting, error) {
 	w := &Rewriting{c: c, oldSegs: c.segs[i : i+n]}
-	if !c.log.activeRewrite.CompareAndSwap(nil, w) {
+	if !c.log.compaction.beginRewrite(w) {
 		return nil, c.log.wrapErr("rewrite", ErrChanged)
 	}
 	if err := w.startSegment(w.oldSegs[0].base); err != nil {
@@ -170,7 +170,7 @@ func (w *Rewriting) Discard() {
 		}
 	}
 	w.newSegs = nil
-	w.c.log.activeRewrite.CompareAndSwap(w, nil)
+	w.c.log.compaction.endRewrite(w)
 }
 
 // Finish replaces the old segments with the new ones. If the old ones have left the log, it discards the new
@@ -184,7 +184,7 @@ func (w *Rewriting) Discard() {
 //  5. Remove the producer snapshots of base offsets that no longer exist, and sync the folder.
 func (w *Rewriting) Finish() error {
 	l := w.c.log
-	defer l.activeRewrite.CompareAndSwap(w, nil)
+	defer l.compaction.endRewrite(w)
 	// Steps 1 and 2 fail if an old segment was deleted meanwhile. That must be reported as ErrChanged, so their
 	// error is returned only after the checks below.
 	prepareErr := w.finishSegment()
@@ -209,7 +209,7 @@ func (w *Rewriting) Finish() error {
 		w.Discard()
 		return prepareErr
 	}
-	if m := l.journalMarker; m != nil && slices.Contains(w.oldSegs, m.segment) {
+	if l.journal.marksAny(w.oldSegs) {
 		if err := l.removeJournalMarker(); err != nil {
 			w.Discard()
 			return l.wrapErr("replace segments", err)
@@ -239,7 +239,7 @@ func (w *Rewriting) Finish() error {
 // The folder is not synced between the steps, so the steps rely on renames within a folder reaching the disk
 // in order. A reader that needs to open one of the files waits, and then finds it under its new name. After
 // an error, another call continues where this one stopped.
-func (w *Rewriting) swapSegments(next []*segment) error {
+func (w *Rewriting) swapSegments(next segmentList) error {
 	l := w.c.log
 	all := slices.Concat(w.oldSegs, w.newSegs)
 	for _, s := range all {
@@ -253,7 +253,7 @@ func (w *Rewriting) swapSegments(next []*segment) error {
 			s.closeFiles()
 		}
 	}()
-	l.folder.unsynced |= namesOfFiles
+	l.folder.markUnsynced(namesOfFiles)
 	// The first segment is renamed last. A startup discards a .swap file only if a .cleaned file with the same
 	// or a lower base offset exists, so this order commits all new segments at once.
 	for _, s := range slices.Backward(w.newSegs) {
@@ -284,7 +284,7 @@ func (w *Rewriting) swapSegments(next []*segment) error {
 
 // dropSnapshots removes the producer snapshots at the old segments' base offsets, unless a segment in next
 // starts there.
-func (w *Rewriting) dropSnapshots(next []*segment) error {
+func (w *Rewriting) dropSnapshots(next segmentList) error {
 	return w.c.log.dropSnapshots(func(o batch.Offset) bool {
 		has := func(s *segment) bool { return s.base == o }
 		return slices.ContainsFunc(w.oldSegs, has) && !slices.ContainsFunc(next, has)
@@ -295,7 +295,11 @@ func (w *Rewriting) dropSnapshots(next []*segment) error {
 // nothing unless the current suffix is from, so a repeated swap skips the steps that are done. If a rename
 // fails, it tries to undo the earlier ones, so that readers can still use the segment.
 func (s *segment) renameFiles(from, to string) error {
-	if current := s.extraSuffix.Load(); current == nil && from != "" || current != nil && *current != from {
+	var current string
+	if suffix := s.extraSuffix.Load(); suffix != nil {
+		current = *suffix
+	}
+	if current != from {
 		return nil
 	}
 	for i, suffix := range logdir.SegmentSuffixes {

@@ -45,12 +45,7 @@ func (l *Log) truncateTo(o batch.Offset) error {
 // repetition, the files would keep batches that the log no longer has, and a restart would bring those back.
 // The caller holds mu.
 func (l *Log) completeOnDisk(change func() error) error {
-	l.pendingChange = change
-	err := change()
-	if err == nil {
-		l.pendingChange = nil
-	}
-	return l.failOnSyncError(err)
+	return l.failOnSyncError(l.life.attempt(change))
 }
 
 // truncateFiles truncates the log's files to offset o, which is at position pos of segs[i]. The caller holds
@@ -69,8 +64,8 @@ func (l *Log) completeOnDisk(change func() error) error {
 //
 // The epoch file and the high watermark checkpoint may still name later offsets. invalidateBeyondEnd corrects
 // them before the next append.
-func (l *Log) truncateFiles(segs []*segment, i int, pos int64, o batch.Offset) error {
-	if err := l.writeTxnIndexes(); err != nil {
+func (l *Log) truncateFiles(segs segmentList, i int, pos int64, o batch.Offset) error {
+	if err := l.segments().writeTxnIndexes(); err != nil {
 		return err
 	}
 	if err := l.invalidateFrom(o); err != nil {
@@ -84,7 +79,7 @@ func (l *Log) truncateFiles(segs []*segment, i int, pos int64, o batch.Offset) e
 		return err
 	}
 	defer h.Release()
-	if err := l.deleteSegmentsNow(segs[i+1:]); err != nil {
+	if err := segs[i+1:].deleteNow(); err != nil {
 		return err
 	}
 	if len(segs) > i+1 {
@@ -104,7 +99,7 @@ func (l *Log) truncateFiles(segs []*segment, i int, pos int64, o batch.Offset) e
 	if err := s.truncateAndSync(h, pos); err != nil {
 		return err
 	}
-	if _, _, err := l.scanSegment(s, recovery{verifyBatches, o}, recovery{}, math.MaxInt64); err != nil {
+	if _, _, err := s.scan(recovery{verifyBatches, o}, recovery{}, math.MaxInt64); err != nil {
 		return err
 	}
 	// Flushes do not sync the indexes of an active segment, so a power loss would bring the old entries back.
@@ -143,26 +138,14 @@ func (s *segment) truncateAndSync(h *handle, size int64) error {
 	return nil
 }
 
-// syncInterruptedTruncation syncs a segment's log file if name is the marker file that an interrupted
-// truncateAndSync has left for that segment.
-func (l *Log) syncInterruptedTruncation(name string) error {
-	base, suffix, _ := logdir.ParseSegmentName(name)
-	if suffix != suffixTruncating {
-		return nil
-	}
-	return l.syncFile(logdir.SegmentName(base) + logdir.SuffixLog)
-}
-
 // lowerEnd sets the end offset to o in memory, and lowers all state that must not be ahead of it. The caller
 // holds mu.
 func (l *Log) lowerEnd(o batch.Offset) {
-	l.truncations.Add(1)
-	l.stopJournaling(o)
-	l.checkpointsWithinEnd, l.flushes.target = false, min(l.flushes.target, o)
-	l.end.Store(int64(o))
-	l.recoveryPoint.Store(min(l.recoveryPoint.Load(), int64(o)))
-	l.cleanedOffset.Store(min(l.cleanedOffset.Load(), int64(o)))
-	l.hasPartialWrite = false
+	l.end.beginTruncation()
+	l.journal.stop(o)
+	l.end.publish(o)
+	l.flushes.truncate(o)
+	l.compaction.lowerCleaned(o)
 	l.holes.remove(func(h *HoleError) bool { return h.First >= o })
 }
 
@@ -207,25 +190,20 @@ func (l *Log) reset(o batch.Offset, prefix *RemotePrefix) error {
 		// prepareReset writes this lower start offset to the checkpoint. Otherwise a crash could leave an empty log
 		// at the old, higher start offset, without the leader epochs from which a leader could tell that the log
 		// has diverged.
-		l.leaderStart.Store(&o)
+		l.start.pinAt(o)
 	}
 	if err := l.prepareReset(); err != nil {
 		return err
 	}
 	// While the log has no segments, a checkpoint that is written keeps the log's previous entries.
-	l.segs.Store(new([]*segment))
-	l.forgetDurableStart()
+	l.segs.Store(new(segmentList))
+	l.start.forgetDurable()
 	l.lowerEnd(o)
-	l.recoveryPoint.Store(int64(o))
+	l.flushes.restartAt(o)
 	if prefix != nil {
-		l.leaderStart.Store(&prefix.LogStart)
+		l.start.pinAt(prefix.LogStart)
 	}
-	l.start.Store(int64(o))
-	// A LeaderStart before o is kept, because the offsets in between still exist in other replicas or in remote
-	// storage.
-	if l.LeaderStart() >= o {
-		l.leaderStart.Store(nil)
-	}
+	l.start.restartAt(o)
 	return l.completeOnDisk(func() error { return l.resetFiles(segs, o, prefix) })
 }
 
@@ -251,16 +229,16 @@ func createMarker(fsys vfs.FS, path string) error {
 }
 
 // resetFiles performs steps 3 to 6 of reset. segs are the old segments.
-func (l *Log) resetFiles(segs []*segment, o batch.Offset, prefix *RemotePrefix) error {
+func (l *Log) resetFiles(segs segmentList, o batch.Offset, prefix *RemotePrefix) error {
 	if l.active() == nil { // Otherwise this repeats an attempt that failed near its end.
-		if err := l.deleteSegmentsNow(segs); err != nil {
+		if err := segs.deleteNow(); err != nil {
 			return err
 		}
 	}
 	if err := l.resetDerivedFiles(o, prefix); err != nil {
 		return err
 	}
-	if !l.folder.exists && o == 0 {
+	if !l.folder.isOnDisk() && o == 0 {
 		return nil
 	}
 	if l.active() == nil {
@@ -274,7 +252,7 @@ func (l *Log) resetFiles(segs []*segment, o batch.Offset, prefix *RemotePrefix) 
 	if err := l.dir.lowerCheckpoints(l); err != nil {
 		return err
 	}
-	l.removeResetMarker()
+	l.folder.removeResetMarker(l.dir.fs)
 	return nil
 }
 
@@ -290,15 +268,17 @@ func (l *Log) resetDerivedFiles(o batch.Offset, prefix *RemotePrefix) error {
 	if err := l.dropSnapshots(func(x batch.Offset) bool { return x != o }); err != nil {
 		return err
 	}
-	path := l.filePath(logdir.SegmentName(o) + logdir.SuffixSnapshot)
+	path := l.filePath(snapshotName(o))
 	if err := vfs.WriteFile(l.dir.fs, path, prefix.Producers); err != nil {
 		return err
 	}
-	l.snapshots.offsets = []batch.Offset{o}
+	if !l.snapshots.has(o) {
+		l.snapshots.add(o)
+	}
 	l.epochs.set(prefix.Epochs)
 	l.epochs.truncateEnd(o)
 	l.dropDeletedEpochs()
-	return l.writeEpochs(l.epochs.encode())
+	return l.epochs.writeNow(l.dir.fs, &l.folder)
 }
 
 // clearEpochs durably removes all leader epochs, as Apache's broker does for a full truncation. A startup
@@ -310,20 +290,13 @@ func (l *Log) clearEpochs() error {
 	if len(l.epochs.entries()) > 0 {
 		l.epochs.set(nil)
 	}
-	if l.dir.standalone || !l.folder.exists {
+	if l.dir.standalone || !l.folder.isOnDisk() {
 		return nil
 	}
-	err := l.dir.opts.Reserve.Use(func() error { return l.writeEpochs(l.epochs.encode()) })
-	l.epochs.dirty = err != nil
+	err := l.dir.opts.Reserve.Use(func() error { return l.epochs.writeNow(l.dir.fs, &l.folder) })
+	l.epochs.setDirty(err != nil)
 	if vfs.LacksSpace(err) {
 		return nil
 	}
 	return err
-}
-
-// removeResetMarker removes logdir.FileResetMarker from a folder that has a segment again. The caller holds
-// mu.
-func (l *Log) removeResetMarker() {
-	l.folder.hasResetMarker = false
-	_ = l.dir.fs.Remove(l.filePath(logdir.FileResetMarker)) // If this fails, the next startup removes it.
 }

@@ -75,9 +75,9 @@ func (x *txnIndex) loadLocked(s *segment) ([]AbortedTxn, error) {
 	if x.loaded || !x.fileExists {
 		return x.entries, nil
 	}
-	s.log.renameMu.RLock()
+	s.log.folder.holdPath()
 	b, err := vfs.ReadFile(s.fs(), s.filePath(logdir.SuffixTxnIndex))
-	s.log.renameMu.RUnlock()
+	s.log.folder.releasePath()
 	if err != nil && !os.IsNotExist(err) {
 		return nil, err
 	}
@@ -134,7 +134,9 @@ func (x *txnIndex) insertOrReplace(s *segment, t AbortedTxn) error {
 	if old := x.entries[i]; old.Last == t.Last {
 		hole := s.log.holes.next(min(old.First, t.First))
 		overDamage := hole != nil && hole.First <= t.Last // The replay may have missed a batch or a marker.
-		if overDamage || old.First == t.First && old.ProducerID == t.ProducerID && old.LastStable <= t.LastStable {
+		sameTxn := old.First == t.First && old.ProducerID == t.ProducerID
+		addsNothing := sameTxn && old.LastStable <= t.LastStable
+		if overDamage || addsNothing {
 			return nil
 		}
 	}
@@ -218,8 +220,8 @@ func (x *txnIndex) sync(s *segment) error {
 
 // writeTxnIndexes writes the entries that AppendAborted failed to write. It must succeed before a producer
 // snapshot is written, because the replay after a restart finds only the aborts after the newest snapshot.
-func (l *Log) writeTxnIndexes() error {
-	for _, s := range l.segments() {
+func (segs segmentList) writeTxnIndexes() error {
+	for _, s := range segs {
 		s.txn.mu.Lock()
 		err := s.txn.writePending(s)
 		s.txn.mu.Unlock()
@@ -233,16 +235,16 @@ func (l *Log) writeTxnIndexes() error {
 // syncLateAborts syncs the transaction index entries that were added after a flush had already covered their
 // abort markers, which can happen during a replay. It must succeed before a producer snapshot is written:
 // recovery trusts a snapshot at the recovery point, and would never find those aborts again. The caller holds
-// mu.
-func (l *Log) syncLateAborts() error {
-	for _, s := range l.segments() {
+// the log's mu.
+func (segs segmentList) syncLateAborts() error {
+	for _, s := range segs {
 		if !s.txn.hasLateAborts {
 			continue
 		}
 		s.txn.mu.Lock()
 		s.txn.dirty = true // A flush that is still running may have cleared it.
 		s.txn.mu.Unlock()
-		if err := errors.Join(s.txn.sync(s), l.dir.fs.SyncDir(l.Path())); err != nil {
+		if err := errors.Join(s.txn.sync(s), s.fs().SyncDir(s.log.Path())); err != nil {
 			return err
 		}
 		s.txn.hasLateAborts = false
@@ -263,8 +265,8 @@ func (l *Log) AppendAborted(t AbortedTxn) error {
 	if i < 0 {
 		return fmt.Errorf("%s: the abort marker at offset %d is before the first segment", l, t.Last)
 	}
-	l.folder.unsynced |= namesOfFiles
-	if t.Last < max(l.flushes.target, l.RecoveryPoint()) {
+	l.folder.markUnsynced(namesOfFiles)
+	if l.flushes.covers(t.Last) {
 		segs[i].txn.hasLateAborts = true
 	}
 	return l.wrapErr("write transaction index", segs[i].txn.add(segs[i], t))
