@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/kalda/kalda/internal/config/schema"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // TopicConfig is the effective configuration of a topic on this broker.
@@ -34,7 +34,7 @@ type TopicConfig struct {
 	MinInsyncReplicas              int
 	UncleanLeaderElection          bool
 	Tiering                        TopicTiering
-	Mirror                         mirrortag.Setting
+	Mirror                         tags.MirrorSetting
 	NoDownConversion               bool // message.downconversion.enable is false
 	DeadLetters                    bool // Share groups may use it as their dead-letter topic.
 	UsesReserve                    bool // Its appends may use the space that is reserved for a full disk.
@@ -169,7 +169,7 @@ func (s *Server) Topic(overrides map[string]string, dyn Dynamic) (TopicConfig, e
 		MinInsyncReplicas:         v.int("min.insync.replicas"),
 		UncleanLeaderElection:     v.bool("unclean.leader.election.enable"),
 		Tiering:                   v.tiering(),
-		Mirror:                    mirrortag.Parse(overrides[mirrortag.Key]),
+		Mirror:                    tags.ParseMirror(overrides[tags.MirrorKey]),
 		DeadLetters:               v.bool("errors.deadletterqueue.group.enable"),
 		LeaderThrottledReplicas:   v.list("leader.replication.throttled.replicas"),
 		FollowerThrottledReplicas: v.list("follower.replication.throttled.replicas"),

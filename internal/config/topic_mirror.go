@@ -3,7 +3,7 @@ package config
 import (
 	"slices"
 
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // brokersTopics are written by the brokers themselves, which would stop working if one were read-only.
@@ -13,15 +13,15 @@ var brokersTopics = []string{
 
 // validateMirror checks a new value of a topic's mirror setting.
 func (s *Server) validateMirror(topic string, changed []string, after map[string]string) *Refusal {
-	switch state := mirrortag.Parse(after[mirrortag.Key]).State; {
-	case !slices.Contains(changed, mirrortag.Key):
+	switch state := tags.ParseMirror(after[tags.MirrorKey]).State; {
+	case !slices.Contains(changed, tags.MirrorKey):
 		return nil
 	case s.zooKeeper:
 		return &Refusal{invalidConfig, "A topic cannot be a mirror in ZooKeeper mode. Migrate the cluster to KRaft first."}
 	case slices.Contains(brokersTopics, topic):
 		return &Refusal{invalidConfig, "The internal topic " + topic + " cannot be a mirror."}
-	case state == mirrortag.None || state == mirrortag.Invalid:
-		return &Refusal{invalidConfig, "Invalid value for " + mirrortag.Key + ". Leave this key to 'kalda mirror' and 'kalda restore'."}
+	case state == tags.NoMirror || state == tags.MirrorInvalid:
+		return &Refusal{invalidConfig, "Invalid value for " + tags.MirrorKey + ". Leave this key to 'kalda mirror' and 'kalda restore'."}
 	}
 	return nil
 }

@@ -3,13 +3,13 @@ package config
 import (
 	"testing"
 
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 func TestMirrorSetting(t *testing.T) {
 	s := loadGoldenServer(t)
-	valid := map[string]string{mirrortag.Key: mirrortag.Setting{State: mirrortag.Mirroring}.String()}
-	unknown := map[string]string{mirrortag.Key: "paused"}
+	valid := map[string]string{tags.MirrorKey: tags.MirrorSetting{State: tags.Mirroring}.String()}
+	unknown := map[string]string{tags.MirrorKey: "paused"}
 	if f := s.Validate(ResourceTopic, "t", nil, valid); f != nil {
 		t.Error(f)
 	}
@@ -19,7 +19,7 @@ func TestMirrorSetting(t *testing.T) {
 	if s.Validate(ResourceTopic, "t", nil, unknown) == nil {
 		t.Error("an unknown value was accepted")
 	}
-	if c, _ := s.Topic(unknown, Dynamic{}); c.Mirror.State != mirrortag.Invalid {
+	if c, _ := s.Topic(unknown, Dynamic{}); c.Mirror.State != tags.MirrorInvalid {
 		t.Errorf("a stored unknown value has the state %v", c.Mirror.State)
 	}
 	s.zooKeeper = true

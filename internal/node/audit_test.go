@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
-	"github.com/kalda/kalda/internal/format/montag"
 	"github.com/kalda/kalda/internal/format/principal"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/controller/controllerapi"
 	"github.com/kalda/kalda/internal/security/onbehalf"
@@ -96,7 +96,7 @@ func TestAudit_NamesTheUserBehindANode(t *testing.T) {
 
 	user := onbehalf.Client{Principal: principal.User("carol"), Host: netip.MustParseAddr("127.0.0.8")}
 	delegation := &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "a", ClientSoftwareVersion: "1"}
-	delegation.UnknownTags.Set(montag.OnBehalfOf, user.Encode())
+	delegation.UnknownTags.Set(tags.OnBehalfOf, user.Encode())
 	<-sent(r.conn, delegation)
 	<-sent(r.conn, creation("t"))
 	expect("principal=User:carol host=127.0.0.8", "via=console", "result=done")

@@ -15,7 +15,7 @@ import (
 // maxDiagnosticBytes bounds the metrics, and the stacks, in one answer.
 const maxDiagnosticBytes = 16 << 20
 
-// answerAsBroker answers montag.Health for a user who may describe the cluster. That permission also lets
+// answerAsBroker answers tags.Health for a user who may describe the cluster. That permission also lets
 // DescribeLogDirs and ListGroups name every topic and group, and DescribeAcls name users and hosts.
 func (n *Node) answerAsBroker(user authorizer.Session, request, response *kmsg.Tags) {
 	healthquery.Respond(request, response, func(q healthquery.Question) healthquery.Answer {
@@ -38,7 +38,7 @@ func (n *Node) answerAsBroker(user authorizer.Session, request, response *kmsg.T
 	})
 }
 
-// answerAsController answers montag.Health without the control plane and the diagnostics.
+// answerAsController answers tags.Health without the control plane and the diagnostics.
 func (n *Node) answerAsController(user authorizer.Session, request, response *kmsg.Tags) (asked bool) {
 	return healthquery.Respond(request, response, func(q healthquery.Question) healthquery.Answer {
 		if q.CallBack != nil {

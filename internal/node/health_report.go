@@ -14,7 +14,7 @@ import (
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/core/replica"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/query/healthquery"
@@ -73,7 +73,7 @@ func (n *Node) samplePartitions() {
 			continue
 		}
 		// A mirror's transactions have their coordinator in the source, and stay open while the copy pauses.
-		if stable := p.LSO(); stable < p.HW() && img.Mirror(p.Topic()).State == mirrortag.None {
+		if stable := p.LSO(); stable < p.HW() && img.Mirror(p.Topic()).State == tags.NoMirror {
 			stableOffsets[healthID(p)] = int64(stable)
 		}
 		if len(role.Adding) > 0 {

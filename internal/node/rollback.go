@@ -15,7 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/kafka/controller"
 	"github.com/kalda/kalda/internal/kafka/storage"
 	"github.com/kalda/kalda/internal/obs"
@@ -232,7 +232,7 @@ func (n *kraftNode) repairRollback(ctx context.Context) error {
 func (n *kraftNode) raiseLeaderEpochs(ctx context.Context, self *meta.Broker, logs []storage.LogAhead) error {
 	req := kmsg.NewPtrAlterPartitionRequest()
 	req.BrokerID, req.BrokerEpoch = int32(self.ID), self.Epoch
-	req.UnknownTags.Set(montag.RaiseEpochs, []byte{})
+	req.UnknownTags.Set(tags.RaiseEpochs, []byte{})
 	for _, l := range logs {
 		req.Topics = append(req.Topics, kmsg.AlterPartitionRequestTopic{
 			Topic: l.Topic, TopicID: l.TopicID,

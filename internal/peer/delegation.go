@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/security/onbehalf"
 	"github.com/kalda/kalda/internal/version"
 )
@@ -30,7 +30,7 @@ func (c *conn) delegate(ctx context.Context, user onbehalf.Client) error {
 		Version: firstWithTags, ClientSoftwareName: "kalda", ClientSoftwareVersion: version.Number,
 	}
 	sent := user.Encode()
-	req.UnknownTags.Set(montag.OnBehalfOf, sent)
+	req.UnknownTags.Set(tags.OnBehalfOf, sent)
 	body, err := c.roundTrip(ctx, req, false)
 	if err != nil {
 		return err
@@ -39,7 +39,7 @@ func (c *conn) delegate(ctx context.Context, user onbehalf.Client) error {
 	if err := DecodeResponse(resp, body); err != nil {
 		return err
 	}
-	repeated, found := montag.Lookup(&resp.UnknownTags, montag.OnBehalfOf)
+	repeated, found := tags.Lookup(&resp.UnknownTags, tags.OnBehalfOf)
 	c.delegated = found && bytes.Equal(repeated, sent)
 	return nil
 }

@@ -7,25 +7,25 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/kraft"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
-func setPipelineRequest(tags *kmsg.Tags, p *kraft.PipelineRequest) {
+func setPipelineRequest(fields *kmsg.Tags, p *kraft.PipelineRequest) {
 	if p != nil {
 		value := kbin.AppendInt64(make([]byte, 0, 10), int64(p.ID))
-		tags.Set(montag.QuorumPipeline, kbin.AppendInt16(value, int16(p.Width)))
+		fields.Set(tags.QuorumPipeline, kbin.AppendInt16(value, int16(p.Width)))
 	}
 }
 
-func setPipelineResponse(tags *kmsg.Tags, p *kraft.PipelineResponse) {
+func setPipelineResponse(fields *kmsg.Tags, p *kraft.PipelineResponse) {
 	if p != nil {
 		value := kbin.AppendInt64(make([]byte, 0, 16), int64(p.From))
-		tags.Set(montag.QuorumPipeline, kbin.AppendInt64(value, p.Parked.Microseconds()))
+		fields.Set(tags.QuorumPipeline, kbin.AppendInt64(value, p.Parked.Microseconds()))
 	}
 }
 
-func decodePipelineRequest(tags *kmsg.Tags) *kraft.PipelineRequest {
-	r := pipelineTagReader(tags)
+func decodePipelineRequest(fields *kmsg.Tags) *kraft.PipelineRequest {
+	r := pipelineTagReader(fields)
 	id, width := r.Int64(), r.Int16()
 	if !r.Ok() {
 		return nil
@@ -33,8 +33,8 @@ func decodePipelineRequest(tags *kmsg.Tags) *kraft.PipelineRequest {
 	return &kraft.PipelineRequest{ID: uint64(id), Width: int(width)}
 }
 
-func decodePipelineResponse(tags *kmsg.Tags) *kraft.PipelineResponse {
-	r := pipelineTagReader(tags)
+func decodePipelineResponse(fields *kmsg.Tags) *kraft.PipelineResponse {
+	r := pipelineTagReader(fields)
 	from, parked := r.Int64(), r.Int64()
 	if !r.Ok() {
 		return nil
@@ -42,7 +42,7 @@ func decodePipelineResponse(tags *kmsg.Tags) *kraft.PipelineResponse {
 	return &kraft.PipelineResponse{From: kraft.Offset(from), Parked: time.Duration(parked) * time.Microsecond}
 }
 
-func pipelineTagReader(tags *kmsg.Tags) (r kbin.Reader) {
-	r.Src, _ = montag.Lookup(tags, montag.QuorumPipeline)
+func pipelineTagReader(fields *kmsg.Tags) (r kbin.Reader) {
+	r.Src, _ = tags.Lookup(fields, tags.QuorumPipeline)
 	return r
 }

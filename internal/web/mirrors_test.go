@@ -10,15 +10,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kalda/kalda/internal/format/mirrorlog"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/security/certs"
 	"github.com/kalda/kalda/internal/security/certs/certtest"
 	"github.com/kalda/kalda/internal/testing/clustertest"
 )
 
 func createMirror(c *clustertest.Cluster, topic string, restore bool) {
-	source := mirrortag.Source{Restore: restore, Cluster: "<i>far</i>", Topic: "original"}
-	c.CreateTopic(topic, 1, 1, mirrortag.Key+"="+mirrortag.Setting{State: mirrortag.Mirroring, Source: source}.String())
+	source := tags.MirrorSource{Restore: restore, Cluster: "<i>far</i>", Topic: "original"}
+	c.CreateTopic(topic, 1, 1, tags.MirrorKey+"="+tags.MirrorSetting{State: tags.Mirroring, Source: source}.String())
 }
 
 // reportStop writes the status of a mirror that has stopped a partition.

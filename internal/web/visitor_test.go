@@ -32,7 +32,7 @@ type visitor struct {
 	header         http.Header
 }
 
-var tags = regexp.MustCompile(`<[^>]*>`)
+var htmlTags = regexp.MustCompile(`<[^>]*>`)
 
 // fetch returns a response with its body, or nil with the text of the error.
 func (v visitor) fetch(path string) (*http.Response, string) {
@@ -62,7 +62,7 @@ func textOf(resp *http.Response, body string) string {
 	if resp == nil {
 		return body
 	}
-	text := html.UnescapeString(tags.ReplaceAllString(body, " "))
+	text := html.UnescapeString(htmlTags.ReplaceAllString(body, " "))
 	return fmt.Sprint(resp.StatusCode, " ", strings.Join(strings.Fields(text), " "), " ")
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/format/backupfile"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 func TestJudge(t *testing.T) {
@@ -45,7 +45,7 @@ func TestJudgeStandby(t *testing.T) {
 		{func(m *health.Mirror) { m.Status.Problem, m.Status.Groups = "x", now.Add(-time.Hour) }, "1h0m0s", false},
 		{func(m *health.Mirror) { m.Status = nil }, "no mirror had reported", false},
 		{func(m *health.Mirror) { m.Status, m.Unknown = nil, true }, "could not be read", false},
-		{func(m *health.Mirror) { m.Setting.State = mirrortag.Sealed }, "promotion", false},
+		{func(m *health.Mirror) { m.Setting.State = tags.MirrorSealed }, "promotion", false},
 		{func(m *health.Mirror) { m.Setting.Source.Restore = true }, "restore was unfinished", true},
 		{func(m *health.Mirror) { m.Status.Stopped = 1 }, "had stopped", true},
 		{func(m *health.Mirror) { m.Status.Omission = mirrorlog.Incomplete }, "copied its records", false},

@@ -6,7 +6,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 const (
@@ -23,7 +23,7 @@ const (
 type Mirror struct {
 	Topic   string
 	ID      meta.UUID
-	Setting mirrortag.Setting
+	Setting tags.MirrorSetting
 
 	Status  *mirrorlog.Status // the tool's latest; nil if none was found
 	Age     time.Duration     // of Status
@@ -33,7 +33,7 @@ type Mirror struct {
 // MirrorsIn returns those of an image's topics that are mirrors, without their status.
 func MirrorsIn(img *meta.Image, topics iter.Seq[*meta.Topic]) (mirrors []*Mirror) {
 	for t := range topics {
-		if setting := img.Mirror(t.Name); setting.State != mirrortag.None {
+		if setting := img.Mirror(t.Name); setting.State != tags.NoMirror {
 			mirrors = append(mirrors, &Mirror{Topic: t.Name, ID: t.ID, Setting: setting})
 		}
 	}
@@ -59,7 +59,7 @@ const (
 
 // NeedsStatus reports whether State depends on the tool's status. A promotion and a restore write none.
 func (m *Mirror) NeedsStatus() bool {
-	return !m.Setting.Source.Restore && m.Setting.State != mirrortag.Sealed
+	return !m.Setting.Source.Restore && m.Setting.State != tags.MirrorSealed
 }
 
 // State judges the mirror. A stop outranks a dead tool, because a restart does not end it.
@@ -67,7 +67,7 @@ func (m *Mirror) State() MirrorState {
 	switch {
 	case m.Setting.Source.Restore:
 		return StateRestoring
-	case m.Setting.State == mirrortag.Sealed:
+	case m.Setting.State == tags.MirrorSealed:
 		return StatePromoting
 	case m.Unknown:
 		return StateUnknown

@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/format/mirrorlog"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 func addMirror(c *Cluster, topic string) *Mirror {
 	now := time.Unix(100_000, 0)
 	m := &Mirror{Topic: topic, Status: &mirrorlog.Status{Time: now, CaughtUp: now, Groups: now}}
-	m.Setting.State = mirrortag.Mirroring
+	m.Setting.State = tags.Mirroring
 	c.Mirrors = append(c.Mirrors, m)
 	return m
 }
@@ -36,9 +36,9 @@ func TestMirrorFindings(t *testing.T) {
 		{"warning:mirror-not-running", func() { fallBehind(); m.Age = time.Minute }},
 		{"warning:mirror-not-running", func() { m.Status = nil }},
 		{"error:mirror-stopped", func() { m.Status.Stopped, m.Age = 1, time.Hour }},
-		{"warning:promotion-unfinished", func() { m.Setting.State = mirrortag.Sealed }},
+		{"warning:promotion-unfinished", func() { m.Setting.State = tags.MirrorSealed }},
 		{"warning:restore-unfinished", func() { m.Setting.Source.Restore, m.Status = true, nil }},
-		{"warning:restore-unfinished", func() { m.Setting.Source.Restore, m.Setting.State = true, mirrortag.Sealed }},
+		{"warning:restore-unfinished", func() { m.Setting.Source.Restore, m.Setting.State = true, tags.MirrorSealed }},
 	} {
 		c := healthyCluster()
 		for n := range 1000 {
@@ -95,7 +95,7 @@ func TestMirrorNotCopiedAgreesWithTheFindings(t *testing.T) {
 			m.Status.Started, m.Age = m.Status.Time, time.Hour
 		}},
 		{"warning:promotion-unfinished", "its promotion is unfinished", func() {
-			m.Setting.State = mirrortag.Sealed
+			m.Setting.State = tags.MirrorSealed
 		}},
 	} {
 		c := healthyCluster()

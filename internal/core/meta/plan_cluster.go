@@ -4,8 +4,8 @@ import (
 	"strconv"
 
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // ProducerIDBlockSize is how many producer ids a broker gets at a time.
@@ -17,7 +17,7 @@ func (p *Planner) AllocateProducerIDs(broker NodeID, epoch int64) (recs [][]byte
 		return nil, -1, f
 	}
 	start = p.Image.NextProducerID()
-	if start > mirrortag.ProducerIDShift-ProducerIDBlockSize {
+	if start > tags.ProducerIDShift-ProducerIDBlockSize {
 		return nil, -1, failf(kerr.UnknownServerError,
 			"Exhausted all producerIds as the next block's end producerId would reach 2^48, where the ids of mirrored batches begin")
 	}

@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
@@ -135,7 +135,7 @@ func (p *Planner) alterConfig(o *planOutput, in *ResourceChange) (f Failure, tou
 	}
 	if in.Replace {
 		for _, name := range sortedKeys(old) {
-			kept := in.Resource.Kind == ConfigTopic && name == mirrortag.Key
+			kept := in.Resource.Kind == ConfigTopic && name == tags.MirrorKey
 			if !kept && !slices.Contains(names, name) {
 				delete(values, name)
 				names = append(names, name)
@@ -145,13 +145,13 @@ func (p *Planner) alterConfig(o *planOutput, in *ResourceChange) (f Failure, tou
 	if in.Direct && in.Resource.Kind == ConfigBroker && cordonsMore(old, values) {
 		return failf(kerr.InvalidConfig, "When updating cordoned.log.dirs via controllers, the new value must be a subset of the current configuration value."), false
 	}
-	changesMirror := in.Resource.Kind == ConfigTopic && values[mirrortag.Key] != old[mirrortag.Key]
+	changesMirror := in.Resource.Kind == ConfigTopic && values[tags.MirrorKey] != old[tags.MirrorKey]
 	if changesMirror && !p.mayChangeMirrors() {
 		return mirrorStateDenial, false
 	}
 	f = p.validateConfig(in.Resource, values)
 	if topic := in.Resource.Name; f.OK() && in.Resource.Kind == ConfigTopic {
-		f = checkMirrorChange(topic, p.Image.Mirror(topic), mirrortag.Parse(values[mirrortag.Key]))
+		f = checkMirrorChange(topic, p.Image.Mirror(topic), tags.ParseMirror(values[tags.MirrorKey]))
 	}
 	if f.OK() {
 		f = p.checkRulesForConfig(in.Resource, values)

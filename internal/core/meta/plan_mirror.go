@@ -6,26 +6,26 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // Mirror returns a topic's mirror setting.
-func (i *Image) Mirror(topic string) mirrortag.Setting {
-	return mirrortag.Parse(i.Config(ConfigTopic, topic)[mirrortag.Key])
+func (i *Image) Mirror(topic string) tags.MirrorSetting {
+	return tags.ParseMirror(i.Config(ConfigTopic, topic)[tags.MirrorKey])
 }
 
 // mirrorStateDenial answers a client without ClusterAction. A forged or removed setting would hold up the
 // promotion of other users' topics, or stop a topic's retention.
 var mirrorStateDenial = Failure{
 	kerr.ClusterAuthorizationFailed,
-	"The setting " + mirrortag.Key + ", a mirror's partitions and the topic " + mirrorlog.Topic + " belong to the cluster. Changing them needs ClusterAction.",
+	"The setting " + tags.MirrorKey + ", a mirror's partitions and the topic " + mirrorlog.Topic + " belong to the cluster. Changing them needs ClusterAction.",
 }
 
 func (p *Planner) mayChangeMirrors() bool { return p.allowedOnCluster(acl.ClusterAction) }
 
 // holdsMirrorState reports whether a new topic is a mirror, or takes a name of the mirrors' own topics.
 func (t *NewTopic) holdsMirrorState() bool {
-	isMarked := slices.ContainsFunc(t.Configs, func(c ConfigEntry) bool { return c.Name == mirrortag.Key })
+	isMarked := slices.ContainsFunc(t.Configs, func(c ConfigEntry) bool { return c.Name == tags.MirrorKey })
 	return isMarked || isMirrorLog(collisionKey(t.Name))
 }
 
@@ -39,23 +39,23 @@ func isMirrorLog(topic string) bool {
 //
 // So a delayed tool cannot seal a topic that has been promoted, and a program that deletes the settings that
 // it does not know cannot end a mirror.
-func checkMirrorChange(topic string, from, to mirrortag.Setting) Failure {
+func checkMirrorChange(topic string, from, to tags.MirrorSetting) Failure {
 	var allowed bool
 	switch sameSource := from.Source == to.Source; to.State {
-	case mirrortag.None:
-		allowed = from.State != mirrortag.Mirroring
-	case mirrortag.Adopting:
-		allowed = from.State == mirrortag.None
-	case mirrortag.Mirroring:
-		allowed = sameSource && (from.State == mirrortag.Adopting || from.State == mirrortag.Sealed)
-	case mirrortag.Sealed:
-		allowed = sameSource && from.State == mirrortag.Mirroring
-	case mirrortag.Invalid:
+	case tags.NoMirror:
+		allowed = from.State != tags.Mirroring
+	case tags.MirrorAdopting:
+		allowed = from.State == tags.NoMirror
+	case tags.Mirroring:
+		allowed = sameSource && (from.State == tags.MirrorAdopting || from.State == tags.MirrorSealed)
+	case tags.MirrorSealed:
+		allowed = sameSource && from.State == tags.Mirroring
+	case tags.MirrorInvalid:
 	}
 	if allowed || from == to {
 		return Failure{}
 	}
-	return failf(kerr.PolicyViolation, "%s cannot be changed in this way. %s", mirrortag.Key, from.Explain(topic))
+	return failf(kerr.PolicyViolation, "%s cannot be changed in this way. %s", tags.MirrorKey, from.Explain(topic))
 }
 
 // checkNoMirrorNeeds refuses the deletion of mirrorlog.Topic while a mirror remains, which would forget its
@@ -67,7 +67,7 @@ func (p *Planner) checkNoMirrorNeeds(journal *Topic, alsoDeleted func(UUID) bool
 		return Failure{}
 	}
 	for t := range p.Image.Topics() {
-		if p.Image.Mirror(t.Name).State != mirrortag.None && !alsoDeleted(t.ID) {
+		if p.Image.Mirror(t.Name).State != tags.NoMirror && !alsoDeleted(t.ID) {
 			return failf(kerr.InvalidRequest, "%s cannot be deleted while a topic is a mirror: it records which copies have stopped. Promote or delete the mirrored topics first.",
 				journal.Name)
 		}

@@ -3,8 +3,8 @@ package meta
 import (
 	"testing"
 
-	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 func TestProducerIDsStayBelowThoseOfMirrors(t *testing.T) {
@@ -16,7 +16,7 @@ func TestProducerIDsStayBelowThoseOfMirrors(t *testing.T) {
 		t.Fatal(err)
 	}
 	for left, want := range map[int64]bool{ProducerIDBlockSize: true, ProducerIDBlockSize - 1: false} {
-		p.Image.nextProducerID = mirrortag.ProducerIDShift - left
+		p.Image.nextProducerID = tags.ProducerIDShift - left
 		if _, _, f := p.AllocateProducerIDs(1, 1); f.OK() != want {
 			t.Errorf("with %d ids left: %+v", left, f)
 		}

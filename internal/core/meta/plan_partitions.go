@@ -6,8 +6,8 @@ import (
 
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // MorePartitions asks for a topic to have Count partitions. Assignments, if given, place the new ones in
@@ -38,7 +38,7 @@ func (p *Planner) CreatePartitions(in []MorePartitions) (recs [][]byte, results 
 			r.Failure = failf(kerr.InvalidRequest, "Duplicate topic name.")
 		case denied[i]:
 			r.Code = kerr.TopicAuthorizationFailed
-		case p.Image.Mirror(in[i].Name).State != mirrortag.None && !p.mayChangeMirrors():
+		case p.Image.Mirror(in[i].Name).State != tags.NoMirror && !p.mayChangeMirrors():
 			r.Failure = mirrorStateDenial
 		case total > maxPartitionsPerRequest:
 			r.Failure = failf(kerr.PolicyViolation, "Excessively large number of additional partitions per request.")

@@ -8,8 +8,8 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
-	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 const minISRKey = "min.insync.replicas"
@@ -149,10 +149,10 @@ func TestTheMirrorsTopicStaysWhileAMirrorCanUseIt(t *testing.T) {
 		p := ruledPlanner(t)
 		recs, created := p.CreateTopics([]meta.NewTopic{sized(mirrorlog.Topic, c.partitions, 1, "")})
 		if !c.promoted {
-			setting := mirrortag.Setting{State: mirrortag.Mirroring, Source: mirrortag.Source{Cluster: "source"}}
+			setting := tags.MirrorSetting{State: tags.Mirroring, Source: tags.MirrorSource{Cluster: "source"}}
 			recs = append(recs, record.AppendMetadata(nil, &record.Config{
 				ResourceType: int8(meta.ConfigTopic), ResourceName: "old",
-				Name: mirrortag.Key, Value: new(setting.String()),
+				Name: tags.MirrorKey, Value: new(setting.String()),
 			}, 0))
 		}
 		if c.offline {

@@ -4,7 +4,7 @@ import (
 	"maps"
 
 	"github.com/kalda/kalda/internal/format/mirrorlog"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // The causes that a mirror finds without reading the source's records.
@@ -45,11 +45,11 @@ type TopicFacts struct {
 	Source       *Topic // nil if that cluster does not show the topic
 	Absences     int    // how often in a row it has not
 
-	SourceSetting mirrortag.Setting // of the source's topic, which may itself be a mirror
+	SourceSetting tags.MirrorSetting // of the source's topic, which may itself be a mirror
 
-	CopyID   TopicID           // of the destination's topic; zero if there is none
-	Setting  mirrortag.Setting // of that topic
-	Promoted bool              // its promotion has been decided
+	CopyID   TopicID            // of the destination's topic; zero if there is none
+	Setting  tags.MirrorSetting // of that topic
+	Promoted bool               // its promotion has been decided
 }
 
 // TopicAction is what a mirror does about a topic.
@@ -71,10 +71,10 @@ const (
 func PlanTopic(f TopicFacts) (TopicAction, *Stop) {
 	origin, state := f.Setting.Source, f.Setting.State
 	onSource := f.Source != nil && f.FoundCluster == f.Cluster
-	ours := state != mirrortag.None && state != mirrortag.Invalid && !origin.Restore &&
+	ours := state != tags.NoMirror && state != tags.MirrorInvalid && !origin.Restore &&
 		origin.Cluster == f.Cluster
 	switch {
-	case state == mirrortag.None && f.Promoted:
+	case state == tags.NoMirror && f.Promoted:
 		return LeavePromoted, nil
 	case !ours && !onSource:
 		return IgnoreTopic, nil
@@ -82,14 +82,14 @@ func PlanTopic(f TopicFacts) (TopicAction, *Stop) {
 		return RefuseTopic, Stopf(CauseRefused, "the source and the destination hold the very same topic")
 	case f.CopyID != (TopicID{}) && f.CopyID == f.SourceSetting.Source.TopicID:
 		return RefuseTopic, Stopf(CauseRefused, "the source's topic is a copy of the destination's, so the two addresses seem swapped")
-	case state == mirrortag.None || ours && onSource && state == mirrortag.Adopting:
+	case state == tags.NoMirror || ours && onSource && state == tags.MirrorAdopting:
 		return CreateTopic, nil
-	case state == mirrortag.Invalid:
-		return RefuseTopic, Stopf(CauseRefused, "this release does not understand the topic's setting %s", mirrortag.Key)
+	case state == tags.MirrorInvalid:
+		return RefuseTopic, Stopf(CauseRefused, "this release does not understand the topic's setting %s", tags.MirrorKey)
 	case !ours:
 		return RefuseTopic, Stopf(CauseOtherCluster, "the destination's topic is a copy of %s, but the source is the cluster %s",
 			origin, f.Cluster)
-	case state == mirrortag.Sealed || f.Promoted:
+	case state == tags.MirrorSealed || f.Promoted:
 		return LeaveSealed, nil
 	}
 	found := Identity{Cluster: f.FoundCluster}

@@ -5,31 +5,31 @@ import (
 
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // ConditionalAppend is one partition's part of a conditional append. What it does follows from the state that
 // it expects: an ordinary topic takes one client's batch, a mirroring one takes copied batches, and a sealed
 // one aborts its open transactions. A sealed _schemas also takes a client's batch.
 type ConditionalAppend struct {
-	mirrortag.Condition
-	Expected mirrortag.Setting
+	tags.Condition
+	Expected tags.MirrorSetting
 	Records  []byte
 }
 
 // IsProbe reports whether the request only asks for the partition's status.
-func (a *ConditionalAppend) IsProbe() bool { return a.End == mirrortag.Any }
+func (a *ConditionalAppend) IsProbe() bool { return a.End == tags.Unchecked }
 
 // Compare decides whether the condition holds for a leader with this setting, epoch and log end.
-func (a *ConditionalAppend) Compare(actual mirrortag.Setting, epoch int32, end batch.Offset) kerr.Code {
+func (a *ConditionalAppend) Compare(actual tags.MirrorSetting, epoch int32, end batch.Offset) kerr.Code {
 	switch {
-	case actual.State == mirrortag.Invalid || actual.Source != a.Expected.Source:
+	case actual.State == tags.MirrorInvalid || actual.Source != a.Expected.Source:
 		return kerr.PolicyViolation
 	case a.IsProbe():
 		return kerr.None
-	case actual.State != a.Expected.State || actual.State == mirrortag.Adopting:
+	case actual.State != a.Expected.State || actual.State == tags.MirrorAdopting:
 		return kerr.PolicyViolation
-	case a.End != int64(end), a.LeaderEpoch != mirrortag.Any && a.LeaderEpoch != int64(epoch):
+	case a.End != int64(end), a.LeaderEpoch != tags.Unchecked && a.LeaderEpoch != int64(epoch):
 		return kerr.OffsetOutOfRange
 	}
 	return kerr.None
@@ -50,13 +50,13 @@ func VerifyCopied(records []byte, end batch.Offset) error {
 		switch id := v.ProducerID(); {
 		case v.BaseOffset() != next:
 			problem = fmt.Sprintf("does not begin at offset %d", next)
-		case v.LastOffsetDelta() >= mirrortag.MaxBatchSpan || v.LastOffset()-end >= mirrortag.MaxAppendSpan:
+		case v.LastOffsetDelta() >= tags.MaxBatchSpan || v.LastOffset()-end >= tags.MaxAppendSpan:
 			problem = "spans too many offsets"
 		case v.Count() > v.LastOffsetDelta()+1:
 			problem = "has more records than offsets"
 		case v.Codec() > batch.Zstd:
 			problem = "has an unknown codec"
-		case id >= 0 && id < mirrortag.ProducerIDShift:
+		case id >= 0 && id < tags.ProducerIDShift:
 			problem = "has a producer id that this cluster may allocate"
 		case v.Control() && !isReadableControl(v):
 			problem = "has an invalid control record"

@@ -13,13 +13,13 @@ type Span struct{ From, Next batch.Offset }
 // SpanBytes is the size of an encoded Span.
 const SpanBytes = 16
 
-// AppendTo appends the value of montag.Span.
+// AppendTo appends the value of tags.Span.
 func (s Span) AppendTo(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(s.From))
 	return binary.BigEndian.AppendUint64(b, uint64(s.Next))
 }
 
-// DecodeSpan reads the value of montag.Span.
+// DecodeSpan reads the value of tags.Span.
 func DecodeSpan(b []byte) (Span, bool) {
 	if len(b) < SpanBytes {
 		return Span{}, false
@@ -49,7 +49,7 @@ func (s *FetchStream) Start(request int64, logEnd batch.Offset) {
 	*s = FetchStream{intact: true, startedIn: request, reportedIn: request, reported: logEnd, next: logEnd}
 }
 
-// Acknowledge notes that a request reports all accepted answers as stored, with montag.Continue.
+// Acknowledge notes that a request reports all accepted answers as stored, with tags.Continue.
 func (s *FetchStream) Acknowledge(request int64) { s.reportedIn, s.reported = request, s.next }
 
 // Break notes that an accepted answer was not appended.

@@ -46,7 +46,7 @@ type FetchWindow struct {
 
 // FetchTiming describes a response.
 type FetchTiming struct {
-	Supported bool          // The leader has answered montag.Pipeline.
+	Supported bool          // The leader has answered tags.Pipeline.
 	Waited    time.Duration // for records, at the leader
 	Bytes     int           // of records
 }

@@ -41,7 +41,7 @@ type FollowerFetch struct {
 	LogEnd         batch.Offset // the fetch offset
 	InFlight       batch.Offset // how many offsets after LogEnd the leader has already sent
 	NoSpace        bool         // Its disk had no space for the previous answer.
-	ExpiredLocally batch.Offset // a number of offsets; see montag.ExpiredLocally
+	ExpiredLocally batch.Offset // a number of offsets; see tags.ExpiredLocally
 }
 
 // leaderStart returns the log start that the follower has saved from a leader.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // rememberedBatches is how many batches of a producer are remembered to recognise a duplicate. A producer has
@@ -300,7 +300,7 @@ func (p *Producers) LastStable(highWatermark, logStart batch.Offset) batch.Offse
 	p.unstable = slices.DeleteFunc(p.unstable, func(t txn) bool { return t.last < highWatermark })
 	if len(p.open) > 0 && p.open[0].first < logStart {
 		// A mirror's source may have deleted the marker before it was copied.
-		p.forgetTransactions(logStart, mirrortag.ProducerIDShift)
+		p.forgetTransactions(logStart, tags.ProducerIDShift)
 	}
 	stable := highWatermark
 	if len(p.open) > 0 {

@@ -58,7 +58,7 @@ const minRecoveryWait = 10 * time.Second
 // These cases are beyond the argument too:
 //
 //   - A source that has compacted the missing range and ends in an earlier epoch looks like a dispute.
-//   - A source's own retention spreads if it cannot report montag.ExpiredLocally, as Apache's brokers cannot.
+//   - A source's own retention spreads if it cannot report tags.ExpiredLocally, as Apache's brokers cannot.
 //   - A reassignment can remove the only complete replica before the controller knows of the recovery.
 type Recovery struct {
 	doubt Doubt
@@ -70,7 +70,7 @@ type Recovery struct {
 	began        time.Time
 	absences     []Absence
 	positions    map[meta.NodeID]Position
-	expired      map[meta.NodeID]batch.Offset // each replica's montag.ExpiredLocally; nil if all are 0
+	expired      map[meta.NodeID]batch.Offset // each replica's tags.ExpiredLocally; nil if all are 0
 	failingSince map[meta.NodeID]time.Time
 }
 
@@ -100,7 +100,7 @@ func (r *Recovery) Force() { r.forced = true }
 // OnFetch records the position of another replica.
 func (r *Recovery) OnFetch(id meta.NodeID, at Position) { r.positions[id] = at }
 
-// OnExpiredLocally records the montag.ExpiredLocally of the fetch that OnFetch was last told of.
+// OnExpiredLocally records the tags.ExpiredLocally of the fetch that OnFetch was last told of.
 func (r *Recovery) OnExpiredLocally(id meta.NodeID, n batch.Offset) {
 	if n <= 0 {
 		delete(r.expired, id)

@@ -34,8 +34,8 @@ type SessionPartition struct {
 	LeaderEpoch      int32        // -1: not checked
 	LastFetchedEpoch int32        // epoch of the last fetched record, -1: not checked
 	NoSpace          bool         // see FollowerFetch
-	ExpiredLocally   batch.Offset // a number of offsets; see montag.ExpiredLocally
-	Continue         bool         // see montag.Continue
+	ExpiredLocally   batch.Offset // a number of offsets; see tags.ExpiredLocally
+	Continue         bool         // see tags.Continue
 	Attachment       any          // for the owner of the cache
 	turn             int64        // the place in the session's order, which a suspension does not change
 	idleResponses    int32

@@ -3,7 +3,7 @@ package record
 import (
 	"fmt"
 
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // ShareKind is the type of a record of __share_group_state. It is stored as the version of the record's key.
@@ -122,7 +122,7 @@ func (v *ShareState) code(c *coordinatorCoder, kind ShareKind) {
 	})
 	c.tags(&v.Tags,
 		knownTag{0, v.DeliveryComplete != -1, func() { c.int32(&v.DeliveryComplete) }},
-		knownTag{montag.WithinLeaderEpoch, v.WithinLeaderEpoch, func() {
+		knownTag{tags.WithinLeaderEpoch, v.WithinLeaderEpoch, func() {
 			snapshotEpoch := v.SnapshotEpoch
 			c.int32(&snapshotEpoch)
 			v.WithinLeaderEpoch = snapshotEpoch == v.SnapshotEpoch

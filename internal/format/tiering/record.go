@@ -13,7 +13,7 @@ import (
 
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/keyhash"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // MetadataTopic records the life cycle of all remote segments.
@@ -112,7 +112,7 @@ func AppendRecord(b []byte, s *Segment) []byte {
 	}
 	if s.Checksum != nil {
 		b[tagCount]++
-		b = kbin.AppendUint32(append(kbin.AppendUvarint(b, montag.SegmentChecksum), 4), *s.Checksum)
+		b = kbin.AppendUint32(append(kbin.AppendUvarint(b, tags.SegmentChecksum), 4), *s.Checksum)
 	}
 	return b
 }
@@ -151,7 +151,7 @@ func DecodeRecord(value []byte) (*Segment, error) {
 		case kind != typeSegment:
 		case tag == tagNoAborts && len(field) == 1:
 			s.NoAborts = field[0] != 0
-		case tag == montag.SegmentChecksum && len(field) == 4:
+		case tag == tags.SegmentChecksum && len(field) == 4:
 			s.Checksum = new(binary.BigEndian.Uint32(field))
 		}
 	})

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/nullable"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
@@ -36,7 +36,7 @@ func isRoutine(r *wire.Request, req kmsg.Request) bool {
 func mentionsAdmin(text string) bool { return strings.Contains(strings.ToLower(text), "admin") }
 
 func isNotMirrored(t kmsg.OffsetCommitRequestTopic) bool {
-	return t.UnknownTags.Len() == 0 || mirrortag.Expected(new(t.UnknownTags)).State == mirrortag.None
+	return t.UnknownTags.Len() == 0 || tags.GetExpectedMirror(new(t.UnknownTags)).State == tags.NoMirror
 }
 
 // isRemoval reports whether somebody else makes a member leave. A member knows its own id.

@@ -10,8 +10,8 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/nullable"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/broker/serving"
 	"github.com/kalda/kalda/internal/kafka/wire"
@@ -39,7 +39,7 @@ func (b *Broker) serveOffsetCommit(r *wire.Request, req *kmsg.OffsetCommitReques
 }
 
 func isFromCopier(t kmsg.OffsetCommitRequestTopic) bool {
-	return t.UnknownTags.Len() > 0 && mirrortag.Expected(new(t.UnknownTags)).State != mirrortag.None
+	return t.UnknownTags.Len() > 0 && tags.GetExpectedMirror(new(t.UnknownTags)).State != tags.NoMirror
 }
 
 // prepareOffsetCommit returns the coordinator's input, the response, and a pointer into the response for the
@@ -78,7 +78,7 @@ func (b *Broker) prepareOffsetCommit(client authorizer.Session, req *kmsg.Offset
 			lookup = serving.LookupAuthorized(client, img, req.Version >= 10, t.Topic, t.TopicID)
 		}
 		fenced := lookup.Topic != nil && isFromCopier(*t) &&
-			mirrortag.Expected(&t.UnknownTags) != img.Mirror(lookup.Topic.Name)
+			tags.GetExpectedMirror(&t.UnknownTags) != img.Mirror(lookup.Topic.Name)
 		if fenced {
 			lookup = serving.TopicLookup{Code: kerr.PolicyViolation}
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/broker/serving"
 	"github.com/kalda/kalda/internal/kafka/wire"
@@ -162,7 +162,7 @@ func groupOffsetsByTopic(
 	img *meta.Image, offsets []group.FetchedOffset, req *kmsg.OffsetFetchRequest,
 ) (topics []kmsg.OffsetFetchResponseGroupTopic) {
 	byID := req.Version >= 10
-	_, wantsHistory := montag.Get(&req.UnknownTags, montag.CommitHistory)
+	_, wantsHistory := tags.Get(&req.UnknownTags, tags.CommitHistory)
 	now := time.Now().UnixMilli()
 	for i := 0; i < len(offsets); {
 		name := offsets[i].Topic
@@ -175,7 +175,7 @@ func groupOffsetsByTopic(
 			}
 			if wantsHistory && o.Commits > 0 {
 				history := []int64{now - o.CommitTime, now - o.ChangeTime, o.Commits}
-				montag.Set(&p.UnknownTags, montag.CommitHistory, history)
+				tags.Set(&p.UnknownTags, tags.CommitHistory, history)
 			}
 			x.Partitions = append(x.Partitions, p)
 		}

@@ -8,7 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
@@ -16,7 +16,7 @@ func (b *Broker) serveListGroups(r *wire.Request, req *kmsg.ListGroupsRequest) {
 	client := b.permissions(r)
 	mayListAll := client.AllowsForAPI(acl.Cluster, acl.ClusterName)
 	in := &group.List{States: normalizeFilter(req.StatesFilter), Types: normalizeFilter(req.TypesFilter)}
-	wantsCounts := montag.Has(&req.UnknownTags, montag.OffsetCount)
+	wantsCounts := tags.Has(&req.UnknownTags, tags.OffsetCount)
 	b.cfg.Groups.List(in, func(out *group.Listed) {
 		resp := kmsg.NewPtrListGroupsResponse()
 		resp.ErrorCode = int16(out.Code)
@@ -32,7 +32,7 @@ func (b *Broker) serveListGroups(r *wire.Request, req *kmsg.ListGroupsRequest) {
 					GroupType:    g.Type,
 				}
 				if wantsCounts {
-					montag.Set(&listed.UnknownTags, montag.OffsetCount, []int64{int64(g.Offsets)})
+					tags.Set(&listed.UnknownTags, tags.OffsetCount, []int64{int64(g.Offsets)})
 				}
 				resp.Groups = append(resp.Groups, listed)
 			}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/controller/controllerapi"
 	"github.com/kalda/kalda/internal/kafka/wire"
@@ -22,14 +22,14 @@ const maxDelegationBytes = 4 << 10
 // The sender gains no permission, because its own ACLs continue to apply. It needs CLUSTER_ACTION all the
 // same, since it can spend the user's quota and put the user's name into the log of denials.
 func (b *Broker) acceptDelegation(r *wire.Request, request, response *kmsg.Tags) {
-	field, found := montag.Lookup(request, montag.OnBehalfOf)
+	field, found := tags.Lookup(request, tags.OnBehalfOf)
 	if !found || len(field) > maxDelegationBytes {
 		return
 	}
 	user, valid := onbehalf.DecodeClient(field)
 	isNode := b.permissions(r).Allows(acl.ClusterAction, acl.Cluster, acl.ClusterName)
 	if valid && isNode && r.Conn.Delegate(user) {
-		response.Set(montag.OnBehalfOf, field)
+		response.Set(tags.OnBehalfOf, field)
 	}
 }
 

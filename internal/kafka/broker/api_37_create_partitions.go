@@ -7,8 +7,8 @@ import (
 
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/schemalog"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
@@ -26,7 +26,7 @@ func (b *Broker) serveCreatePartitions(r *wire.Request, req *kmsg.CreatePartitio
 		switch setting := b.Image().Mirror(t.Topic); {
 		case t.Topic == schemalog.Topic && b.schemasInUse() != nil:
 			refusal.ErrorCode, refusal.ErrorMessage = b.refuseSchemasChange(r)
-		case setting == mirrortag.Expected(&t.UnknownTags):
+		case setting == tags.GetExpectedMirror(&t.UnknownTags):
 			return false
 		case !b.permissions(r).Authorize(acl.Describe, acl.Topic, t.Topic):
 			refusal.ErrorCode = int16(kerr.TopicAuthorizationFailed)

@@ -4,8 +4,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/share"
-	"github.com/kalda/kalda/internal/format/montag"
 	"github.com/kalda/kalda/internal/format/nullable"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
@@ -22,7 +22,7 @@ func (b *Broker) serveReadShareGroupState(r *wire.Request, req *kmsg.ReadShareGr
 			out.Default()
 			out.Partition = p.Partition
 			key := share.Key{Group: req.GroupID, TopicID: t.TopicID, Partition: p.Partition}
-			leaderLog, _ := montag.Get(&p.UnknownTags, montag.LeaderLog)
+			leaderLog, _ := tags.Get(&p.UnknownTags, tags.LeaderLog)
 			parts = append(parts, shareStateRequest{
 				key: key, in: &share.Read{Key: key, LeaderEpoch: p.LeaderEpoch, Log: share.ParseLeaderLog(leaderLog)},
 				leaderEpoch: p.LeaderEpoch,

@@ -10,14 +10,14 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/nullable"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/kafka/broker/serving"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
 func isShareOffsetFromCopier(t kmsg.AlterShareGroupOffsetsRequestTopic) bool {
-	return mirrortag.Expected(&t.UnknownTags).State != mirrortag.None
+	return tags.GetExpectedMirror(&t.UnknownTags).State != tags.NoMirror
 }
 
 // serveAlterShareGroupOffsets works in three steps. The group coordinator records that the partitions are
@@ -52,8 +52,8 @@ func (b *Broker) serveAlterShareGroupOffsets(r *wire.Request, req *kmsg.AlterSha
 		if lookup.Topic != nil {
 			out.TopicID = lookup.Topic.ID
 		}
-		expected := mirrortag.Expected(&t.UnknownTags)
-		fenced := expected.State != mirrortag.None && expected != img.Mirror(t.Topic)
+		expected := tags.GetExpectedMirror(&t.UnknownTags)
+		fenced := expected.State != tags.NoMirror && expected != img.Mirror(t.Topic)
 		out.Partitions = make([]kmsg.AlterShareGroupOffsetsResponseTopicPartition, len(t.Partitions))
 		for j, p := range t.Partitions {
 			out.Partitions[j].Partition = p.Partition

@@ -65,7 +65,7 @@ type Config struct {
 	OnFatal func(error)
 	// CheckSettings is logdirs.Config.CheckSettings.
 	CheckSettings func() error
-	// AnswerHealth, if set, answers the tagged field montag.Health for a user who may describe the cluster.
+	// AnswerHealth, if set, answers the tagged field tags.Health for a user who may describe the cluster.
 	AnswerHealth func(user authorizer.Session, request, response *kmsg.Tags)
 	// AskToCallBack is hosting.Config.AskToCallBack.
 	AskToCallBack func(context.Context) reach.Round

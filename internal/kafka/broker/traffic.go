@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/acl"
-	"github.com/kalda/kalda/internal/format/montag"
 	"github.com/kalda/kalda/internal/format/principal"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/obs/traffic"
@@ -21,12 +21,12 @@ func (b *Broker) startTrafficIntervals() {
 	b.runPeriodically(traffic.Interval, advance)
 }
 
-// answerTraffic answers the tag montag.Traffic for a user who may describe the cluster. That permission
+// answerTraffic answers the tag tags.Traffic for a user who may describe the cluster. That permission
 // already reveals users and hosts, through DescribeAcls. As in the metrics, a topic's rates also need
 // permission to describe the topic.
 func (b *Broker) answerTraffic(user authorizer.Session, request, response *kmsg.Tags) {
 	var q traffic.Question
-	if !montag.GetJSON(request, montag.Traffic, &q) {
+	if !tags.GetJSON(request, tags.Traffic, &q) {
 		return
 	}
 	var report traffic.Report
@@ -55,7 +55,7 @@ func (b *Broker) answerTraffic(user authorizer.Session, request, response *kmsg.
 	}
 	report.Sort(q.Order)
 	report.Truncate()
-	montag.SetJSON(response, montag.Traffic, report)
+	tags.SetJSON(response, tags.Traffic, report)
 }
 
 // selectedTopics yields the hosted topic with a name, or all of them if that is empty.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 func (c *Controller) alterPartition(r *request, q *kmsg.AlterPartitionRequest) {
@@ -17,11 +17,11 @@ func (c *Controller) alterPartition(r *request, q *kmsg.AlterPartitionRequest) {
 		r.reply(Refuse(q, f.Code, f.Message))
 		return
 	}
-	if montag.Has(&q.UnknownTags, montag.Unreachable) {
+	if tags.Has(&q.UnknownTags, tags.Unreachable) {
 		c.onUnreachable(r, q)
 		return
 	}
-	if montag.Has(&q.UnknownTags, montag.RaiseEpochs) {
+	if tags.Has(&q.UnknownTags, tags.RaiseEpochs) {
 		c.raiseLeaderEpochs(r, q)
 		return
 	}
@@ -64,7 +64,7 @@ func decodeISRChange(
 		Topic: topic, Partition: p.Partition, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
 		Recovering: p.LeaderRecoveryState == 1,
 	}
-	if field, ok := montag.Lookup(&p.UnknownTags, montag.Successors); ok {
+	if field, ok := tags.Lookup(&p.UnknownTags, tags.Successors); ok {
 		in.Successors = meta.DecodeIDs(field)
 	}
 	if q.Version < 3 {

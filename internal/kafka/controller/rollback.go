@@ -7,7 +7,7 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// raiseLeaderEpochs serves an AlterPartition request with montag.RaiseEpochs. The response names no
+// raiseLeaderEpochs serves an AlterPartition request with tags.RaiseEpochs. The response names no
 // partitions, which distinguishes it from that of a controller that does not know the tag.
 func (c *Controller) raiseLeaderEpochs(r *request, q *kmsg.AlterPartitionRequest) {
 	p := c.Planner(r.w)

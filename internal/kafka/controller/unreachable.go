@@ -8,14 +8,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // unreachableFor is how long a broker's report that its peers cannot reach it stays valid. The broker repeats
 // it several times in that period, so a new controller needs no stored state.
 const unreachableFor = 30 * time.Second
 
-// onUnreachable serves an AlterPartition request with montag.Unreachable.
+// onUnreachable serves an AlterPartition request with tags.Unreachable.
 func (c *Controller) onUnreachable(r *request, q *kmsg.AlterPartitionRequest) {
 	l, now := c.active, r.w.Now()
 	l.unreachableAt[meta.NodeID(q.BrokerID)] = now
@@ -29,7 +29,7 @@ func (c *Controller) onUnreachable(r *request, q *kmsg.AlterPartitionRequest) {
 		}
 	}
 	resp := &kmsg.AlterPartitionResponse{Version: q.Version}
-	resp.UnknownTags.Set(montag.Unreachable, meta.EncodeIDs(sound))
+	resp.UnknownTags.Set(tags.Unreachable, meta.EncodeIDs(sound))
 	c.commitAndReply(r, nil, resp)
 }
 

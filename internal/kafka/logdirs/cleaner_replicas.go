@@ -13,7 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/kafka/replication/peerlog"
 	"github.com/kalda/kalda/internal/peer/request"
@@ -21,7 +21,7 @@ import (
 
 // Before a cleaner removes a tombstone or a transaction marker, it asks the other replicas how far they have
 // compacted (see compact.Gate). The question is a ListOffsets request with a tagged field of Kalda's own,
-// montag.CompactionProgress. The cleaner asks the replicas directly each time, so no leader has to collect
+// tags.CompactionProgress. The cleaner asks the replicas directly each time, so no leader has to collect
 // their progress, and no file has to store it.
 
 // progressTimeout bounds the wait for one replica's answer.
@@ -36,8 +36,8 @@ type replicaProgress struct {
 
 // CompactionProgress answers the poll of another replica's cleaner. ok is false if compaction is disabled on
 // this broker, so that the other replicas do not wait for it.
-func (s *Set) CompactionProgress(p *partition.Partition) (answer montag.Progress, ok bool) {
-	answer = montag.Progress{TopicID: p.ID(), Cleaned: int64(p.LogStart())}
+func (s *Set) CompactionProgress(p *partition.Partition) (answer tags.Progress, ok bool) {
+	answer = tags.Progress{TopicID: p.ID(), Cleaned: int64(p.LogStart())}
 	// A cleaned offset beyond the end of the log is invalid, and the next round will compact the whole log.
 	if cleaned := p.Log().CleanedOffset(); cleaned <= p.LEO() {
 		answer.Cleaned = max(answer.Cleaned, int64(cleaned))
@@ -110,7 +110,7 @@ func (r *replicaPoll) ask(id meta.NodeID, p *partition.Partition) (*listedOffset
 		return nil, errors.New("the broker is offline")
 	}
 	req := peerlog.NewListOffsetsRequest(p, -1, partition.Latest)
-	montag.Set(&req.Topics[0].Partitions[0].UnknownTags, montag.CompactionProgress, nil)
+	tags.Set(&req.Topics[0].Partitions[0].UnknownTags, tags.CompactionProgress, nil)
 	ctx, cancel := context.WithTimeout(r.ctx, progressTimeout)
 	defer cancel()
 	return request.AnswerIn(r.clients.Call(ctx, id, req))
@@ -126,7 +126,7 @@ func compactedOffset(
 	answer *listedOffset, id meta.NodeID, topic meta.UUID, role *partition.Role,
 ) (batch.Offset, error) {
 	code := kerr.Code(answer.ErrorCode)
-	reported, ok := montag.GetProgress(&answer.UnknownTags)
+	reported, ok := tags.GetProgress(&answer.UnknownTags)
 	unknown := func(other int32) bool { return !slices.Contains(role.Replicas, meta.NodeID(other)) }
 	switch {
 	case code != kerr.None && code != kerr.TopicAuthorizationFailed:

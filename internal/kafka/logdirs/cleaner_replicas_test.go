@@ -7,7 +7,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
@@ -15,13 +15,13 @@ func TestCompactedOffsetOfAReplica(t *testing.T) {
 	const inSync, outOfSync, logEnd = 2, 3, 90
 	topic := meta.UUID{7}
 	role := &partition.Role{Partition: &meta.Partition{Replicas: []meta.NodeID{1, 2, 3}, ISR: []meta.NodeID{1, 2}}}
-	report := func(id meta.UUID, replicas ...int32) *montag.Progress {
-		return &montag.Progress{Cleaned: 40, TopicID: id, Replicas: replicas}
+	report := func(id meta.UUID, replicas ...int32) *tags.Progress {
+		return &tags.Progress{Cleaned: 40, TopicID: id, Replicas: replicas}
 	}
 	for name, tc := range map[string]struct {
 		replica meta.NodeID
 		code    kerr.Code
-		report  *montag.Progress
+		report  *tags.Progress
 		want    batch.Offset
 	}{
 		"reported":                        {outOfSync, kerr.None, report(topic, 1, 2, 3), 40},
@@ -35,7 +35,7 @@ func TestCompactedOffsetOfAReplica(t *testing.T) {
 	} {
 		answer := &listedOffset{ErrorCode: int16(tc.code), Offset: logEnd}
 		if tc.report != nil {
-			montag.SetProgress(&answer.UnknownTags, *tc.report)
+			tags.SetProgress(&answer.UnknownTags, *tc.report)
 		}
 		if got, err := compactedOffset(answer, tc.replica, topic, role); got != tc.want || (err != nil) != (got < 0) {
 			t.Errorf("%s: %d, %v; want %d", name, got, err, tc.want)

@@ -7,17 +7,17 @@ import (
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/format/schemalog"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // ConditionalResult is the outcome of AppendIf.
 type ConditionalResult struct {
 	Code    kerr.Code
 	Message string
-	Status  *mirrortag.Status // nil if the request failed before its condition was compared
-	Epoch   int32             // with Status.End, the arguments for NotifyOnCommit
+	Status  *tags.PartitionStatus // nil if the request failed before its condition was compared
+	Epoch   int32                 // with Status.End, the arguments for NotifyOnCommit
 }
 
 // AppendIf carries out a conditional append, as if with acks=all. It stamps the batches in place. The caller
@@ -47,17 +47,17 @@ func (p *Partition) AppendIf(a replica.ConditionalAppend, n *Notifications) (r C
 	case r.Code == kerr.PolicyViolation:
 		r.Message = setting.Explain(p.topic)
 	case r.Code != kerr.None || a.IsProbe():
-	case setting.State == mirrortag.Mirroring:
+	case setting.State == tags.Mirroring:
 		r.Code = p.writeCopied(a.Records, n)
 		if r.Code == kerr.None {
 			r.Code = p.adoptSourceStart(batch.Offset(a.LogStart))
 		}
-	case setting.State == mirrortag.Sealed && !writes:
+	case setting.State == tags.MirrorSealed && !writes:
 		r.Code = p.abortCopiedTransactions(n)
 	default:
 		r.Code = p.write(a.Records, AppendOptions{AcksAll: true, NowMs: p.env.Now().UnixMilli()}, n).Code
 	}
-	r.Status = &mirrortag.Status{
+	r.Status = &tags.PartitionStatus{
 		State: setting.State, OtherSource: setting.Source != a.Expected.Source,
 		LogStart: int64(p.LogStart()), End: int64(p.LEO()), HighWatermark: int64(p.HW()),
 		OpenTransactions: p.producers.OpenCount(),
@@ -69,9 +69,9 @@ func (p *Partition) AppendIf(a replica.ConditionalAppend, n *Notifications) (r C
 func (p *Partition) validateConditional(a *replica.ConditionalAppend) *batch.Reject {
 	var err error
 	// A failover or a restore reserves schema ids before the registry can write again.
-	reservesIDs := a.Expected.State == mirrortag.Sealed && p.topic == schemalog.Topic && len(a.Records) > 0
+	reservesIDs := a.Expected.State == tags.MirrorSealed && p.topic == schemalog.Topic && len(a.Records) > 0
 	switch state := a.Expected.State; {
-	case (state == mirrortag.None || reservesIDs) && !a.IsProbe():
+	case (state == tags.NoMirror || reservesIDs) && !a.IsProbe():
 		v := batch.View(a.Records)
 		if err = batch.Verify(v); err != nil || v.ProducerID() != -1 || v.Transactional() {
 			err = cmp.Or(err, errors.New("the batch must not have a producer id"))
@@ -81,7 +81,7 @@ func (p *Partition) validateConditional(a *replica.ConditionalAppend) *batch.Rej
 		checked, reject := batch.Check(v, p.env.Now().UnixMilli(), &cfg.Batch, &cfg.Codec)
 		a.Records = checked.Batch
 		return reject
-	case state == mirrortag.Mirroring && !a.IsProbe():
+	case state == tags.Mirroring && !a.IsProbe():
 		err = replica.VerifyCopied(a.Records, batch.Offset(a.End))
 	case len(a.Records) > 0:
 		err = errors.New("this request must not have batches")
@@ -133,7 +133,7 @@ func (p *Partition) abortCopiedTransactions(n *Notifications) kerr.Code {
 	var markers []byte
 	next := p.LEO()
 	for _, producer := range p.producers.Active() {
-		if producer.TxnFirstOffset < 0 || producer.ID < mirrortag.ProducerIDShift {
+		if producer.TxnFirstOffset < 0 || producer.ID < tags.ProducerIDShift {
 			continue
 		}
 		// Damage may hide the marker that committed it.
@@ -151,7 +151,7 @@ func (p *Partition) abortCopiedTransactions(n *Notifications) kerr.Code {
 }
 
 // IsMirror reports whether the topic refuses ordinary writes.
-func (c *Config) IsMirror() bool { return c.Mirror.State != mirrortag.None }
+func (c *Config) IsMirror() bool { return c.Mirror.State != tags.NoMirror }
 
 // refuseWriteToMirror uses a code that no client retries.
 func (p *Partition) refuseWriteToMirror(cfg *Config) AppendResult {
@@ -170,7 +170,7 @@ func (p *Partition) screenMarker(producer int64) (leaveOut bool, code kerr.Code)
 	if !p.Config().IsMirror() {
 		return false, kerr.None
 	}
-	if producer >= mirrortag.ProducerIDShift {
+	if producer >= tags.ProducerIDShift {
 		return true, kerr.PolicyViolation
 	}
 	_, open := p.producers.OpenTransactions()[producer]

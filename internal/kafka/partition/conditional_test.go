@@ -7,22 +7,22 @@ import (
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
-func setMirror(p *Partition, state mirrortag.State) {
+func setMirror(p *Partition, state tags.MirrorState) {
 	cfg := &Config{Batch: p.Config().Batch, Log: p.Config().Log, MinISR: p.Config().MinISR}
 	cfg.Mirror.State = state
 	p.SetConfig(cfg)
 	p.ApplyConfig()
 }
 
-func copyTo(p *Partition, expected mirrortag.State, records []byte) kerr.Code {
+func copyTo(p *Partition, expected tags.MirrorState, records []byte) kerr.Code {
 	var n Notifications
 	defer n.Wake()
 	return p.AppendIf(replica.ConditionalAppend{
-		Condition: mirrortag.Condition{LeaderEpoch: mirrortag.Any}, Expected: mirrortag.Setting{State: expected}, Records: records,
+		Condition: tags.Condition{LeaderEpoch: tags.Unchecked}, Expected: tags.MirrorSetting{State: expected}, Records: records,
 	}, &n).Code
 }
 
@@ -32,17 +32,17 @@ func controlBatch(producer int64, r batch.Record) []byte {
 }
 
 func TestMirrorTakesNoOtherWrite(t *testing.T) {
-	for state := mirrortag.Adopting; state <= mirrortag.Invalid; state++ {
+	for state := tags.MirrorAdopting; state <= tags.MirrorInvalid; state++ {
 		p := openReplica(t, ledBy(1, 0))
 		setMirror(p, state)
 		plain, _ := batch.Build(nil, batch.MetaWithoutProducer(0, 0, 0), []batch.Record{{Key: []byte("k")}})
 		abort := record.TxnMarker(false, 0)
-		codes := map[string]kerr.Code{"client": produce(p, 0).Code, "registry": copyTo(p, mirrortag.None, plain)}
+		codes := map[string]kerr.Code{"client": produce(p, 0).Code, "registry": copyTo(p, tags.NoMirror, plain)}
 		_, codes["coordinator"] = p.Leadership().AppendLocal(plain)
-		_, codes["marker"] = p.Leadership().AppendMarker(controlBatch(mirrortag.ProducerIDShift, abort), 0)
+		_, codes["marker"] = p.Leadership().AppendMarker(controlBatch(tags.ProducerIDShift, abort), 0)
 		_, codes["deletion"] = p.DeleteRecords(0)
-		if state != mirrortag.Mirroring {
-			codes["copier"] = copyTo(p, mirrortag.Mirroring, plain)
+		if state != tags.Mirroring {
+			codes["copier"] = copyTo(p, tags.Mirroring, plain)
 		}
 		for writer, code := range codes {
 			if code != kerr.PolicyViolation {
@@ -57,7 +57,7 @@ func TestMirrorTakesNoOtherWrite(t *testing.T) {
 
 func TestMirrorVerifiesAllBatchesBeforeItAppendsOne(t *testing.T) {
 	p := openReplica(t, ledBy(1, 0))
-	setMirror(p, mirrortag.Mirroring)
+	setMirror(p, tags.Mirroring)
 	good := slices.Clip(batch.AppendEmpty(nil, 0, 5, -1))
 	damaged := batch.AppendEmpty(good, 5, 1, -1)
 	damaged[len(damaged)-20] ^= 1
@@ -66,16 +66,16 @@ func TestMirrorVerifiesAllBatchesBeforeItAppendsOne(t *testing.T) {
 		"cut off":     damaged[:len(damaged)-1],
 		"gap":         batch.AppendEmpty(good, 6, 1, -1),
 		"overlap":     batch.AppendEmpty(good, 4, 2, -1),
-		"span":        batch.AppendEmpty(good, 5, mirrortag.MaxBatchSpan+1, -1),
+		"span":        batch.AppendEmpty(good, 5, tags.MaxBatchSpan+1, -1),
 		"producer id": controlBatch(5, record.TxnMarker(true, 0)),
-		"control":     controlBatch(mirrortag.ProducerIDShift, batch.Record{Key: []byte{0}}),
+		"control":     controlBatch(tags.ProducerIDShift, batch.Record{Key: []byte{0}}),
 	} {
-		if code := copyTo(p, mirrortag.Mirroring, records); code != kerr.InvalidRecord || p.LEO() != 0 {
+		if code := copyTo(p, tags.Mirroring, records); code != kerr.InvalidRecord || p.LEO() != 0 {
 			t.Errorf("%s: %v, and the log ends at %d", name, code, p.LEO())
 		}
 	}
-	setMirror(p, mirrortag.Sealed)
-	if code := copyTo(p, mirrortag.Sealed, good); code != kerr.InvalidRecord {
+	setMirror(p, tags.MirrorSealed)
+	if code := copyTo(p, tags.MirrorSealed, good); code != kerr.InvalidRecord {
 		t.Errorf("batches for a sealed topic: %v", code)
 	}
 }

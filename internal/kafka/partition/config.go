@@ -5,7 +5,7 @@ import (
 	"github.com/kalda/kalda/internal/core/compact"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // Config is a topic's configuration in the form that its partitions use. It is immutable, except for the
@@ -27,7 +27,7 @@ type Config struct {
 	// NoDownConversion refuses consumers that need message format 0 or 1.
 	NoDownConversion bool
 	// Mirror says which writes the topic takes. See conditional.go.
-	Mirror mirrortag.Setting
+	Mirror tags.MirrorSetting
 
 	leaderThrottled, followerThrottled throttledReplicas
 }

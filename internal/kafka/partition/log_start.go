@@ -14,7 +14,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // ToHighWatermark asks DeleteRecords to delete everything that is committed.
@@ -259,7 +259,7 @@ func (p *Partition) SaveStart() error {
 }
 
 // ExpiredLocally returns how many offsets below pos.LogStart only this replica's own retention has deleted. A
-// fetch at pos sends that number as montag.ExpiredLocally.
+// fetch at pos sends that number as tags.ExpiredLocally.
 //
 // A leader's start counts only once it is durable here, because the leader then acknowledges DeleteRecords.
 func (p *Partition) ExpiredLocally(pos Position) batch.Offset {
@@ -272,9 +272,9 @@ func (p *Partition) StartUnreported() bool {
 }
 
 // TagExpiredLocally adds the result of ExpiredLocally to a partition of a Fetch request.
-func TagExpiredLocally(tags *kmsg.Tags, n batch.Offset) {
+func TagExpiredLocally(fields *kmsg.Tags, n batch.Offset) {
 	if n > 0 {
-		tags.Set(montag.ExpiredLocally, binary.BigEndian.AppendUint64(nil, uint64(n)))
+		fields.Set(tags.ExpiredLocally, binary.BigEndian.AppendUint64(nil, uint64(n)))
 	}
 }
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/obs/traffic"
 )
@@ -43,23 +43,23 @@ const (
 )
 
 // TimestampAt returns the timestamp of the first data record between offset and the high watermark, or
-// montag.NoRecord or montag.UnknownTime. It usually reads only a batch header. It skips aborted records,
+// tags.NoRecord or tags.UnknownTime. It usually reads only a batch header. It skips aborted records,
 // which a read_committed consumer never gets. If they are too many, it returns the time of the first.
 func (p *Partition) TimestampAt(offset batch.Offset) int64 {
 	offset = max(offset, p.LogStart())
-	limit, firstAborted := maxSkippedBatches, int64(montag.UnknownTime)
+	limit, firstAborted := maxSkippedBatches, int64(tags.UnknownTime)
 	for skipped := 0; skipped < limit; skipped++ {
 		if offset >= p.HW() {
-			return montag.NoRecord
+			return tags.NoRecord
 		}
 		slice, err := p.Log().Read(offset, p.HW(), 1, true)
 		if err != nil {
 			break
 		}
 		if slice.Len() == 0 {
-			return montag.NoRecord
+			return tags.NoRecord
 		}
-		timestamp, isAborted := int64(montag.UnknownTime), false
+		timestamp, isAborted := int64(tags.UnknownTime), false
 		_ = slice.VisitHeaders(func(header batch.View, _ int) bool { // After an error the time stays unknown.
 			isAborted = p.isAborted(&slice, header, offset)
 			timestamp, offset = p.timeInBatch(&slice, header, offset), header.LastOffset()+1
@@ -67,10 +67,10 @@ func (p *Partition) TimestampAt(offset batch.Offset) int64 {
 		})
 		slice.Release()
 		switch {
-		case timestamp == montag.NoRecord:
+		case timestamp == tags.NoRecord:
 		case !isAborted:
 			return timestamp
-		case firstAborted == montag.UnknownTime:
+		case firstAborted == tags.UnknownTime:
 			limit, firstAborted = maxSkippedWithAborts, timestamp
 		}
 	}
@@ -95,29 +95,29 @@ func (p *Partition) timeInBatch(slice *seglog.Slice, header batch.View, offset b
 	base, span := header.BaseTimestamp(), header.MaxTimestamp()-header.BaseTimestamp()
 	switch {
 	case header.Control() || header.Count() == 0:
-		return montag.NoRecord
+		return tags.NoRecord
 	case header.LogAppendTime():
 		return header.MaxTimestamp()
 	case !header.HasDeleteHorizon() && (offset <= header.BaseOffset() || span <= timeToleranceMs):
-		return max(base, montag.UnknownTime)
+		return max(base, tags.UnknownTime)
 	}
 	data, err := slice.AppendBatches(nil)
 	if err != nil {
-		return montag.UnknownTime
+		return tags.UnknownTime
 	}
 	fullBatch, _, err := batch.Next(data)
 	if err != nil {
-		return montag.UnknownTime
+		return tags.UnknownTime
 	}
 	records, err := fullBatch.Records(&p.Config().Codec)
 	if err != nil {
-		return montag.UnknownTime
+		return tags.UnknownTime
 	}
 	defer records.Close()
 	for r := new(batch.Span); records.NextSpan(r); {
 		if fullBatch.BaseOffset()+batch.Offset(r.OffsetDelta) >= offset {
-			return max(base+r.TimestampDelta, montag.UnknownTime)
+			return max(base+r.TimestampDelta, tags.UnknownTime)
 		}
 	}
-	return montag.NoRecord
+	return tags.NoRecord
 }

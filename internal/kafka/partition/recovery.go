@@ -123,7 +123,7 @@ func (p *Partition) WhileCatchingUp(leaderEpoch int32, fn func(*replica.Recovery
 
 // RecordPosition records another replica's position, from a fetch that is refused because this replica is
 // still catching up. expired is the number of offsets that only the other replica's own retention has
-// deleted; see montag.ExpiredLocally.
+// deleted; see tags.ExpiredLocally.
 func (p *Partition) RecordPosition(leaderEpoch int32, id meta.NodeID, at Position, expired batch.Offset) {
 	p.WhileCatchingUp(leaderEpoch, func(r *replica.Recovery, _ *replica.View) {
 		if id != p.env.NodeID && slices.Contains(p.Role().Replicas, id) {

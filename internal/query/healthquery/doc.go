@@ -2,7 +2,7 @@
 // same Collector; they differ only in where the metadata comes from, and in whose name they connect.
 //
 // It uses Kafka's ordinary requests and ZooKeeper's four-letter words, so it also works on Apache's servers.
-// Kalda's nodes add a health.Report: in the tagged field montag.Health, or as the answer to the word hlth.
+// Kalda's nodes add a health.Report: in the tagged field tags.Health, or as the answer to the word hlth.
 //
 // Nodes are asked in parallel, and every call has a timeout. A healthy broker gets two requests. If there
 // are mirrors, one broker is also asked for their status. The survey of the groups costs more, and

@@ -13,8 +13,8 @@ import (
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/nullable"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/peer/request"
 )
 
@@ -105,12 +105,12 @@ func addTopicSettings(
 		names[i] = t.Name
 	}
 	settings, err := Settings(ctx, server, kmsg.ConfigResourceTypeTopic, names,
-		key, mirrortag.Key, "retention.ms", "retention.bytes", "cleanup.policy")
+		key, tags.MirrorKey, "retention.ms", "retention.bytes", "cleanup.policy")
 	for i, t := range c.Topics {
 		c.Topics[i].MinISR, _ = strconv.Atoi(valueOf(settings[t.Name], key)) // It stays 0 if it is unknown.
 		c.Topics[i].Retention = retentionIn(settings[t.Name])
-		if value := valueOf(settings[t.Name], mirrortag.Key); value != "" {
-			m := &health.Mirror{Topic: t.Name, ID: ids[t.Name], Setting: mirrortag.Parse(value)}
+		if value := valueOf(settings[t.Name], tags.MirrorKey); value != "" {
+			m := &health.Mirror{Topic: t.Name, ID: ids[t.Name], Setting: tags.ParseMirror(value)}
 			c.Mirrors = append(c.Mirrors, m)
 		}
 	}

@@ -8,10 +8,10 @@ import (
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
-// Question is the field montag.Health of a request. By default it asks for the node's report.
+// Question is the field tags.Health of a request. By default it asks for the node's report.
 type Question struct {
 	ControlPlane bool `json:",omitempty"`
 	Diagnostics  bool `json:",omitempty"` // needs Alter on the cluster
@@ -21,7 +21,7 @@ type Question struct {
 	ConnectionsOf *meta.NodeID `json:",omitempty"`
 }
 
-// Answer is the field montag.Health of a response.
+// Answer is the field tags.Health of a response.
 type Answer struct {
 	Report *health.Report
 	health.ControlPlane
@@ -36,10 +36,10 @@ type Answer struct {
 // Respond answers the question in a request's tags, if there is one.
 func Respond(request, response *kmsg.Tags, answer func(Question) Answer) (asked bool) {
 	var q Question
-	if !montag.GetJSON(request, montag.Health, &q) {
+	if !tags.GetJSON(request, tags.Health, &q) {
 		return false
 	}
-	montag.SetJSON(response, montag.Health, answer(q))
+	tags.SetJSON(response, tags.Health, answer(q))
 	return true
 }
 
@@ -47,7 +47,7 @@ func Respond(request, response *kmsg.Tags, answer func(Question) Answer) (asked 
 // its log directories.
 func Ask(ctx context.Context, broker kmsg.Requestor, q Question) (a Answer, dirs []health.Disk, err error) {
 	req := &kmsg.DescribeLogDirsRequest{Topics: []kmsg.DescribeLogDirsRequestTopic{}} // Null would mean all.
-	montag.SetJSON(&req.UnknownTags, montag.Health, q)
+	tags.SetJSON(&req.UnknownTags, tags.Health, q)
 	resp, err := req.RequestWith(ctx, broker)
 	switch {
 	case err != nil:
@@ -65,8 +65,8 @@ func Ask(ctx context.Context, broker kmsg.Requestor, q Question) (a Answer, dirs
 	return answerIn(&resp.UnknownTags), dirs, nil
 }
 
-func answerIn(tags *kmsg.Tags) (a Answer) {
-	if !montag.GetJSON(tags, montag.Health, &a) {
+func answerIn(fields *kmsg.Tags) (a Answer) {
+	if !tags.GetJSON(fields, tags.Health, &a) {
 		return Answer{}
 	}
 	return a

@@ -11,7 +11,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/query/kafkaquery"
 )
 
@@ -76,7 +76,7 @@ func ControllerReport(ctx context.Context, controller kmsg.Requestor) *health.Re
 
 func askController(ctx context.Context, controller kmsg.Requestor, q Question) (Answer, error) {
 	req := kafkaquery.QuorumRequest()
-	montag.SetJSON(&req.UnknownTags, montag.Health, q)
+	tags.SetJSON(&req.UnknownTags, tags.Health, q)
 	resp, err := req.RequestWith(ctx, controller)
 	if err != nil {
 		return Answer{}, err

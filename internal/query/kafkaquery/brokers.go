@@ -12,7 +12,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/obs"
 )
 
@@ -57,12 +57,12 @@ func (c *Cluster) describeLogDirs(ctx context.Context, topics []kmsg.DescribeLog
 		}
 		wg.Go(func() {
 			req := &kmsg.DescribeLogDirsRequest{Topics: topics}
-			montag.Set(&req.UnknownTags, montag.Throughput, nil)
-			montag.Set(&req.UnknownTags, montag.RemoteTier, nil)
+			tags.Set(&req.UnknownTags, tags.Throughput, nil)
+			tags.Set(&req.UnknownTags, tags.RemoteTier, nil)
 			resp, err := req.RequestWith(ctx, c.broker(b.ID))
 			b.Err = err
 			if err == nil {
-				samples, _ := montag.Get(&resp.UnknownTags, montag.Throughput)
+				samples, _ := tags.Get(&resp.UnknownTags, tags.Throughput)
 				rates := obs.Rates(samples, 3)
 				b.Err, b.Dirs = kerr.FromWire(resp.ErrorCode), resp.Dirs
 				b.RecordsIn, b.BytesIn, b.BytesOut = rates[0], rates[1], rates[2]
@@ -86,14 +86,14 @@ func (c *Cluster) Sizes(ctx context.Context, partitions []Partition) (map[Partit
 }
 
 // Tiers returns the two tiers of those partitions that are tiered and whose leaders answer.
-func (c *Cluster) Tiers(ctx context.Context, partitions []Partition) map[Partition]montag.Tiers {
-	all := map[Partition]montag.Tiers{}
+func (c *Cluster) Tiers(ctx context.Context, partitions []Partition) map[Partition]tags.Tiers {
+	all := map[Partition]tags.Tiers{}
 	for _, b := range c.describeLogDirs(ctx, logDirsTopics(partitions)) {
 		for _, dir := range b.Dirs {
 			for _, t := range dir.Topics {
 				for _, p := range t.Partitions {
 					name := Partition{t.Topic, p.Partition}
-					if tiers, ok := montag.GetTiers(&p.UnknownTags); ok && c.leaderOf(name) == b.ID {
+					if tiers, ok := tags.GetTiers(&p.UnknownTags); ok && c.leaderOf(name) == b.ID {
 						all[name] = tiers
 					}
 				}

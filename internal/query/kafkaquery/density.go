@@ -10,7 +10,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // BytesPerOffset returns the mean size of an offset on the leaders' disks. Each range is a whole log.
@@ -24,7 +24,7 @@ func (c *Cluster) BytesPerOffset(ctx context.Context, logs []Range) (map[Partiti
 	partitions := slices.Collect(maps.Keys(ranges))
 	err := scatter(partitions, c.leaderOf, func(leader meta.NodeID, led []Partition) error {
 		req := &kmsg.DescribeLogDirsRequest{Topics: logDirsTopics(led)}
-		montag.Set(&req.UnknownTags, montag.RemoteTier, nil)
+		tags.Set(&req.UnknownTags, tags.RemoteTier, nil)
 		resp, err := req.RequestWith(ctx, c.broker(leader))
 		if err != nil {
 			return err
@@ -35,7 +35,7 @@ func (c *Cluster) BytesPerOffset(ctx context.Context, logs []Range) (map[Partiti
 			for _, t := range dir.Topics {
 				for _, p := range t.Partitions {
 					r := ranges[Partition{t.Topic, p.Partition}]
-					tiers, _ := montag.GetTiers(&p.UnknownTags)
+					tiers, _ := tags.GetTiers(&p.UnknownTags)
 					if local := r.End - max(r.Start, tiers.LocalStart); local > 0 && !p.IsFuture {
 						sizes[r.Partition] = float64(p.Size) / float64(local)
 					}

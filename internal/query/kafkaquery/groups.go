@@ -14,8 +14,8 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/montag"
 	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // The types of groups.
@@ -89,7 +89,7 @@ func (c *Cluster) GroupsOf(ctx context.Context, wanted func(meta.NodeID) bool) (
 			return nil
 		}
 		req := kmsg.NewPtrListGroupsRequest()
-		montag.Set(&req.UnknownTags, montag.OffsetCount, nil)
+		tags.Set(&req.UnknownTags, tags.OffsetCount, nil)
 		resp, err := req.RequestWith(ctx, c.broker(id))
 		if err != nil {
 			return err
@@ -124,8 +124,8 @@ func (c *Cluster) GroupByName(name, groupType string) *Group {
 	return g
 }
 
-func offsetCountIn(tags *kmsg.Tags) int {
-	values, _ := montag.Get(tags, montag.OffsetCount)
+func offsetCountIn(fields *kmsg.Tags) int {
+	values, _ := tags.Get(fields, tags.OffsetCount)
 	if len(values) == 0 {
 		return Unknown
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // MaxOffsets bounds the offsets that are loaded at a time. It is checked between requests. A piece reaches it
@@ -223,7 +223,7 @@ func (g *Group) addOffset(p Partition, committed, lag int64) {
 
 func (b *groupBatch) fetchOffsets(ctx context.Context) error {
 	req := kmsg.NewPtrOffsetFetchRequest()
-	montag.Set(&req.UnknownTags, montag.CommitHistory, nil)
+	tags.Set(&req.UnknownTags, tags.CommitHistory, nil)
 	for _, name := range b.names {
 		req.Groups = append(req.Groups, kmsg.OffsetFetchRequestGroup{Group: name})
 	}
@@ -251,8 +251,8 @@ func (b *groupBatch) fetchOffsets(ctx context.Context) error {
 	return nil
 }
 
-func historyIn(tags *kmsg.Tags) *health.CommitHistory {
-	values, _ := montag.Get(tags, montag.CommitHistory)
+func historyIn(fields *kmsg.Tags) *health.CommitHistory {
+	values, _ := tags.Get(fields, tags.CommitHistory)
 	if len(values) < 3 {
 		return nil
 	}
@@ -308,13 +308,13 @@ func (c *Cluster) LoadAges(ctx context.Context, groups []*Group) error {
 	answers, err := c.listOffsets(ctx, slices.Collect(maps.Keys(wanted)), Latest, wanted)
 	times := make(map[Partition][]int64, len(answers))
 	for p, answer := range answers {
-		times[p], _ = montag.Get(&answer.UnknownTags, montag.RecordTimes)
+		times[p], _ = tags.Get(&answer.UnknownTags, tags.RecordTimes)
 	}
 	for _, o := range lagging {
 		i, _ := slices.BinarySearch(wanted[o.Partition], o.Next)
 		switch known := times[o.Partition]; {
 		case i >= len(known):
-		case known[i] == montag.NoRecord:
+		case known[i] == tags.NoRecord:
 			o.Age = 0
 		case known[i] >= 0:
 			o.Age = max(0, now.Sub(time.UnixMilli(known[i])).Round(time.Millisecond))

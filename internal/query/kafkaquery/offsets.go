@@ -11,7 +11,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // Partition names a partition of a topic.
@@ -78,7 +78,7 @@ func (c *Cluster) listOffsets(
 				ask := kmsg.NewListOffsetsRequestTopicPartition()
 				ask.Partition, ask.Timestamp = p.Index, timestamp
 				if offsets := timesOf[p]; offsets != nil {
-					montag.Set(&ask.UnknownTags, montag.RecordTimes, offsets)
+					tags.Set(&ask.UnknownTags, tags.RecordTimes, offsets)
 				}
 				t.Partitions = append(t.Partitions, ask)
 			}

@@ -11,11 +11,11 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/obs/traffic"
 )
 
-// ErrNoTraffic is the error of a broker that ignores montag.Traffic.
+// ErrNoTraffic is the error of a broker that ignores tags.Traffic.
 var ErrNoTraffic = errors.New("it runs Apache Kafka or a Kalda before 0.5.0, which report no clients or rates")
 
 // Traffic is the recent traffic of a cluster.
@@ -48,7 +48,7 @@ func AskTraffic(ctx context.Context, brokers map[meta.NodeID]kmsg.Requestor, q t
 
 func askForReport(ctx context.Context, broker kmsg.Requestor, q traffic.Question) (traffic.Report, error) {
 	req := &kmsg.DescribeLogDirsRequest{Topics: []kmsg.DescribeLogDirsRequestTopic{}} // Null would mean all.
-	montag.SetJSON(&req.UnknownTags, montag.Traffic, q)
+	tags.SetJSON(&req.UnknownTags, tags.Traffic, q)
 	resp, err := req.RequestWith(ctx, broker)
 	var report traffic.Report
 	switch {
@@ -56,7 +56,7 @@ func askForReport(ctx context.Context, broker kmsg.Requestor, q traffic.Question
 		return report, err
 	case resp.ErrorCode != 0:
 		return report, kerr.FromWire(resp.ErrorCode)
-	case !montag.GetJSON(&resp.UnknownTags, montag.Traffic, &report):
+	case !tags.GetJSON(&resp.UnknownTags, tags.Traffic, &report):
 		return traffic.Report{}, ErrNoTraffic
 	}
 	return report, nil

@@ -10,8 +10,8 @@ import (
 	"github.com/kalda/kalda/internal/core/subjects"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/schemalog"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/peer/request"
 )
 
@@ -84,8 +84,8 @@ func (s *Store) publish() error {
 // replacedByMirror reports whether this cluster has become a standby since an earlier state. Its records now
 // carry the source's ids, so an id that only the deleted topic knew must not keep its old meaning.
 func (s *Store) replacedByMirror(old *Snapshot) bool {
-	setting := mirrortag.Parse(s.cfg.Image().Config(meta.ConfigTopic, schemalog.Topic)[mirrortag.Key])
-	isMirror := setting.State == mirrortag.Mirroring && !setting.Source.Restore
+	setting := tags.ParseMirror(s.cfg.Image().Config(meta.ConfigTopic, schemalog.Topic)[tags.MirrorKey])
+	isMirror := setting.State == tags.Mirroring && !setting.Source.Restore
 	return isMirror && old.topicID != s.position.topicID
 }
 

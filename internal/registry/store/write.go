@@ -13,8 +13,8 @@ import (
 	"github.com/kalda/kalda/internal/core/subjects"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/schemalog"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/peer"
 )
 
@@ -97,9 +97,9 @@ func (s *Store) append(ctx context.Context, after *Snapshot, records []schemalog
 		return err
 	}
 	sent := kmsg.ProduceRequestTopicPartition{Records: encoded}
-	mirrortag.Condition{End: int64(after.next), LeaderEpoch: int64(after.leaderEpoch)}.Set(&sent.UnknownTags)
+	tags.Condition{End: int64(after.next), LeaderEpoch: int64(after.leaderEpoch)}.Set(&sent.UnknownTags)
 	req := &kmsg.ProduceRequest{
-		Acks: mirrortag.Acks, TimeoutMillis: int32(callTimeout.Milliseconds()),
+		Acks: tags.ConditionalAcks, TimeoutMillis: int32(callTimeout.Milliseconds()),
 		Topics: []kmsg.ProduceRequestTopic{
 			{Topic: schemalog.Topic, Partitions: []kmsg.ProduceRequestTopicPartition{sent}},
 		},
@@ -112,7 +112,7 @@ func (s *Store) append(ctx context.Context, after *Snapshot, records []schemalog
 		return errMalformed
 	}
 	answer := &resp.Topics[0].Partitions[0]
-	_, compared := mirrortag.GetStatus(&answer.UnknownTags)
+	_, compared := tags.GetPartitionStatus(&answer.UnknownTags)
 	switch code := kerr.Code(answer.ErrorCode); {
 	case code == kerr.OffsetOutOfRange, code == kerr.NotLeaderOrFollower && !compared:
 		return errStaleSnapshot

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/testing/clustertest"
 	"github.com/kalda/kalda/internal/transfer/mirror"
 )
@@ -59,7 +59,7 @@ func (m *mirrorRun) startEnding(s Step) {
 func (m *mirrorRun) anySetting(prefix string) bool {
 	return slices.ContainsFunc(m.destination.brokers(), func(n *clustertest.Node) bool {
 		return slices.ContainsFunc(m.topics, func(topic string) bool {
-			value := imageOf(n).Config(meta.ConfigTopic, topic)[mirrortag.Key]
+			value := imageOf(n).Config(meta.ConfigTopic, topic)[tags.MirrorKey]
 			return value != "" && strings.HasPrefix(value, prefix)
 		})
 	})

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/query/kafkaquery"
 )
 
@@ -71,7 +71,7 @@ func (b *Broker) listGroups() *kmsg.ListGroupsResponse {
 	resp := new(kmsg.ListGroupsResponse)
 	for i := range b.Groups {
 		g := kmsg.ListGroupsResponseGroup{Group: GroupName(i), GroupState: "Empty"}
-		montag.Set(&g.UnknownTags, montag.OffsetCount, []int64{int64(b.Commits)})
+		tags.Set(&g.UnknownTags, tags.OffsetCount, []int64{int64(b.Commits)})
 		resp.Groups = append(resp.Groups, g)
 	}
 	return resp
@@ -97,13 +97,13 @@ func listOffsets(req *kmsg.ListOffsetsRequest) *kmsg.ListOffsetsResponse {
 		if p.Timestamp == kafkaquery.Latest {
 			answer.Offset = End
 		}
-		offsets, _ := montag.Get(&p.UnknownTags, montag.RecordTimes)
+		offsets, _ := tags.Get(&p.UnknownTags, tags.RecordTimes)
 		var times []int64
 		for _, offset := range offsets {
 			times = append(times, now.Add(-time.Duration(End-offset)*time.Minute).UnixMilli())
 		}
 		if times != nil {
-			montag.Set(&answer.UnknownTags, montag.RecordTimes, times)
+			tags.Set(&answer.UnknownTags, tags.RecordTimes, times)
 		}
 		topic.Partitions = append(topic.Partitions, answer)
 	}

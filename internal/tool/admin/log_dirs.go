@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/format/layout"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/java"
 	"github.com/kalda/kalda/internal/tool/kclient"
@@ -99,8 +99,8 @@ func logDirsJSON(ctx context.Context, env *cli.Env, client *kgo.Client, ids []in
 	for i, id := range ids {
 		req := kmsg.NewPtrDescribeLogDirsRequest()
 		// Ask for the sizes and offsets of tiered partitions, through a tagged field that Kalda adds to the
-		// protocol (package montag defines these monitoring tags). Apache's brokers ignore the tag.
-		montag.Set(&req.UnknownTags, montag.RemoteTier, nil)
+		// protocol (package tags defines these monitoring tags). Apache's brokers ignore the tag.
+		tags.Set(&req.UnknownTags, tags.RemoteTier, nil)
 		resp, err := req.RequestWith(ctx, kclient.Broker{Client: client, ID: id})
 		if err == nil {
 			err = java.ErrorFor(resp.ErrorCode, nil)
@@ -144,7 +144,7 @@ func writeLogDir(b *strings.Builder, d *kmsg.DescribeLogDirsResponseDir, topics 
 			first = false
 			fmt.Fprintf(b, `{"partition":"%s-%d","size":%d,"offsetLag":%d,"isFuture":%t`, t.Topic, p.Partition,
 				p.Size, p.OffsetLag, p.IsFuture)
-			if tiers, ok := montag.GetTiers(&p.UnknownTags); ok {
+			if tiers, ok := tags.GetTiers(&p.UnknownTags); ok {
 				fmt.Fprintf(b, `,"remoteSize":%d,"remoteSegments":%d,"logStartOffset":%d,"localLogStartOffset":%d`,
 					tiers.RemoteBytes, tiers.RemoteSegments, tiers.LogStart, tiers.LocalStart)
 			}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/obs/traffic"
 	"github.com/kalda/kalda/internal/query/kafkaquery"
 	"github.com/kalda/kalda/internal/tool/cli"
@@ -23,7 +23,7 @@ type fakeBroker struct {
 func (b fakeBroker) Request(context.Context, kmsg.Request) (kmsg.Response, error) {
 	resp := &kmsg.DescribeLogDirsResponse{ErrorCode: int16(b.code)}
 	if b.report != nil {
-		montag.SetJSON(&resp.UnknownTags, montag.Traffic, b.report)
+		tags.SetJSON(&resp.UnknownTags, tags.Traffic, b.report)
 	}
 	return resp, nil
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kalda/kalda/internal/clock"
-	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/schemalog"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/destination"
 )
 
@@ -35,7 +35,7 @@ func ReserveIDs(ctx context.Context, client *kgo.Client, sealed []destination.Mi
 	r := Reservation{client: client}
 	for _, m := range sealed {
 		if m.Name == schemalog.Topic {
-			err := r.write(ctx, mirrortag.Setting{State: mirrortag.Sealed, Source: m.Setting.Source})
+			err := r.write(ctx, tags.MirrorSetting{State: tags.MirrorSealed, Source: m.Setting.Source})
 			r.pending = err != nil
 		}
 	}
@@ -47,13 +47,13 @@ func (r Reservation) Finish(ctx context.Context) error {
 	if !r.pending {
 		return nil
 	}
-	if err := r.write(ctx, mirrortag.Setting{}); err != nil {
+	if err := r.write(ctx, tags.MirrorSetting{}); err != nil {
 		return fmt.Errorf("%w: %w. See \"Ids after a loss\" in docs/how-to/schemas.md", ErrNotReserved, err)
 	}
 	return nil
 }
 
-func (r Reservation) write(ctx context.Context, expected mirrortag.Setting) error {
+func (r Reservation) write(ctx context.Context, expected tags.MirrorSetting) error {
 	ctx, cancel := context.WithTimeout(ctx, reserveTimeout)
 	defer cancel()
 	var copied Registry

@@ -9,8 +9,8 @@ import (
 
 	"github.com/kalda/kalda/internal/core/subjects"
 	"github.com/kalda/kalda/internal/format/appstate"
-	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/printable"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/destination"
 )
 
@@ -48,7 +48,7 @@ func (t Transfer) addSchemas(ctx context.Context, r *Result) error {
 		err = present.create(ctx, t.Client)
 	}
 	if err == nil {
-		err = destination.New(t.Client).AppendSchemas(ctx, mirrortag.Setting{}, present.End, plan.Records)
+		err = destination.New(t.Client).AppendSchemas(ctx, tags.MirrorSetting{}, present.End, plan.Records)
 	}
 	switch {
 	case isDenied(err) && t.Outdated && len(plan.Added) == 0:

@@ -8,8 +8,8 @@ import (
 
 	"github.com/kalda/kalda/internal/core/cut"
 	"github.com/kalda/kalda/internal/format/backupfile"
-	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/printable"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/source"
 )
 
@@ -84,7 +84,7 @@ func (b *backupRun) cutTransactions(ctx context.Context) error {
 }
 
 func (b *backupRun) isTransactionalStandby(p *partitionCopy) bool {
-	return b.transactions.topics[p.Partition.Topic] && p.Settings.Overrides[mirrortag.Key] != ""
+	return b.transactions.topics[p.Partition.Topic] && p.Settings.Overrides[tags.MirrorKey] != ""
 }
 
 func (b *backupRun) reportNoCut(cause error) {

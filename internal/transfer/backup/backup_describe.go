@@ -15,8 +15,8 @@ import (
 	"github.com/kalda/kalda/internal/core/backup"
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/backupfile"
-	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/schemalog"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/source"
 )
 
@@ -209,7 +209,7 @@ func (b *backupRun) addTopic(t mirror.Topic, settings mirror.Settings) (copies [
 		Overrides: maps.Clone(settings.Overrides), Inherited: settings.Inherited,
 		Partitions: make([]backupfile.Partition, t.Partitions),
 	}
-	delete(entry.Overrides, mirrortag.Key)
+	delete(entry.Overrides, tags.MirrorKey)
 	for i := range entry.Partitions {
 		p := &partitionCopy{entry: &entry.Partitions[i], Assignment: source.Assignment{
 			Partition: mirror.Partition{Topic: t.Name, Index: int32(i)}, TopicID: t.ID, Settings: settings,

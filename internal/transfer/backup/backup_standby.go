@@ -11,7 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/backupfile"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/source"
 )
 
@@ -21,7 +21,7 @@ func (b *backupRun) leaveOutRenamedRestores(topics []mirror.Topic, settings map[
 ) []mirror.Topic {
 	b.restoring = map[string]bool{}
 	for _, t := range topics {
-		from := mirrortag.Parse(settings[t.Name].Overrides[mirrortag.Key]).Source
+		from := tags.ParseMirror(settings[t.Name].Overrides[tags.MirrorKey]).Source
 		if from.Restore && from.Topic != t.Name {
 			b.restoring[t.Name] = true
 			b.omit(b.repo.Notice, "topic %s is left out, because its restore was unfinished", t.Name)
@@ -37,7 +37,7 @@ func (b *backupRun) judgeStandbys(ctx context.Context, topics []mirror.Topic,
 ) {
 	var mirrors []*health.Mirror
 	for _, t := range topics {
-		if setting := mirrortag.Parse(settings[t.Name].Overrides[mirrortag.Key]); setting.State != mirrortag.None {
+		if setting := tags.ParseMirror(settings[t.Name].Overrides[tags.MirrorKey]); setting.State != tags.NoMirror {
 			mirrors = append(mirrors, &health.Mirror{Topic: t.Name, ID: meta.UUID(t.ID), Setting: setting})
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/format/backupfile"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/backup"
 	"github.com/kalda/kalda/internal/transfer/destination"
 )
@@ -145,7 +145,7 @@ func TestRestore_FailsIfAPruneHasTrimmedItsUnfinishedTopic(t *testing.T) {
 		last := r.deleteAfterABackup()
 		r.must(destination.New(r.Client()).Ensure(r.t.Context(), []destination.Topic{{
 			Name: "r-erased", Partitions: 1, ReplicationFactor: 1,
-			Source: mirrortag.Source{Restore: true, Cluster: string(last), Topic: "erased"},
+			Source: tags.MirrorSource{Restore: true, Cluster: string(last), Topic: "erased"},
 		}})[0].Err)
 		r.prune()
 		for _, id := range []backupfile.ID{last, ""} {

@@ -12,8 +12,8 @@ import (
 
 	"github.com/kalda/kalda/internal/core/backup"
 	"github.com/kalda/kalda/internal/format/backupfile"
-	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/printable"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/apps"
 	"github.com/kalda/kalda/internal/transfer/destination"
 	"github.com/kalda/kalda/internal/transfer/source"
@@ -69,7 +69,7 @@ type restoreRun struct {
 type topicRestore struct {
 	saved      *backupfile.Topic
 	name       string // on the destination
-	source     mirrortag.Source
+	source     tags.MirrorSource
 	partitions []*partitionRestore
 
 	// exists means that an ordinary topic has this name, and is only compared with the backup.
@@ -80,7 +80,7 @@ type topicRestore struct {
 	forbidden bool
 
 	id       [16]byte
-	state    mirrortag.State
+	state    tags.MirrorState
 	settings map[string]string // that it gets at the end
 	defaults map[string]string // of the destination
 	expiry   backup.Expiry
@@ -145,7 +145,7 @@ func (r *restoreRun) run(ctx context.Context) error {
 		return fmt.Errorf("%w; run the same command again to resume", err)
 	}
 	for _, t := range r.topics {
-		if t.failed && t.state != mirrortag.None {
+		if t.failed && t.state != tags.NoMirror {
 			r.repo.noticef("topic %s can be read, but takes no writes until a restore has finished it", t.name)
 			r.suggestEarlierPoint(t)
 		}
@@ -174,7 +174,7 @@ func (r *restoreRun) release(ctx context.Context) (err error) {
 		for _, t := range r.pending() {
 			all = append(all, destination.Mirror{
 				Name: t.name, ID: t.id, Partitions: int32(len(t.partitions)),
-				Setting: mirrortag.Setting{State: t.state, Source: t.source},
+				Setting: tags.MirrorSetting{State: t.state, Source: t.source},
 			})
 		}
 		return all
@@ -187,7 +187,7 @@ func (r *restoreRun) release(ctx context.Context) (err error) {
 		return err
 	}
 	for _, t := range r.pending() {
-		t.state = mirrortag.Sealed
+		t.state = tags.MirrorSealed
 	}
 	if r.result.Aborted, err = r.writer.AbortOpen(ctx, mirrors()); err != nil {
 		return err
@@ -230,8 +230,8 @@ func (r *restoreRun) commitPositions(ctx context.Context) {
 			}
 		}
 	}
-	results := r.writer.CommitOffsets(ctx, mirrortag.Sealed, offsets)
-	results = append(results, r.writer.SetShareOffsets(ctx, mirrortag.Sealed, shareOffsets)...)
+	results := r.writer.CommitOffsets(ctx, tags.MirrorSealed, offsets)
+	results = append(results, r.writer.SetShareOffsets(ctx, tags.MirrorSealed, shareOffsets)...)
 	for _, result := range results {
 		if result.Err == nil {
 			r.result.Groups++

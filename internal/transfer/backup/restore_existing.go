@@ -7,7 +7,7 @@ import (
 	"github.com/kalda/kalda/internal/core/backup"
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/backupfile"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/destination"
 	"github.com/kalda/kalda/internal/transfer/source"
 )
@@ -16,7 +16,7 @@ import (
 // changes those. It only finds out whether they hold the backup's records, as they do after a restore.
 func (r *restoreRun) findExisting(ctx context.Context, cluster source.Cluster, mirrors []destination.Mirror,
 ) error {
-	counts, sources := map[string]int32{}, map[string]mirrortag.Source{}
+	counts, sources := map[string]int32{}, map[string]tags.MirrorSource{}
 	for _, t := range cluster.Topics {
 		counts[t.Name] = t.Partitions
 	}
@@ -67,7 +67,7 @@ func (r *restoreRun) findExisting(ctx context.Context, cluster source.Cluster, m
 }
 
 // refuseOtherCopy fails a topic whose name belongs to a mirror, or to another unfinished restore.
-func (r *restoreRun) refuseOtherCopy(t *topicRestore, other mirrortag.Source) {
+func (r *restoreRun) refuseOtherCopy(t *topicRestore, other tags.MirrorSource) {
 	if !other.Restore {
 		r.refuse(t, "it is a mirror of %v", other)
 		return
@@ -106,7 +106,7 @@ func (r *restoreRun) compare(ctx context.Context, p *partitionRestore, c backupf
 	}
 	isCompacted := mirror.RetentionOf(t.name, settingsOf(t.saved)).Compacted
 	differs := mirror.CompareBatches(c.Batches, present, mirror.Comparison{
-		From: from, To: c.To, ProducerShift: mirrortag.ProducerIDShift,
+		From: from, To: c.To, ProducerShift: tags.ProducerIDShift,
 		Compacted: isCompacted,
 	})
 	if differs != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/core/backup"
 	"github.com/kalda/kalda/internal/core/cut"
 	"github.com/kalda/kalda/internal/format/backupfile"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/destination"
 )
 
@@ -60,7 +60,7 @@ func (r *restoreRun) restoreRecords(ctx context.Context) error {
 	starts := map[backupfile.LogID]int64{}
 	for _, t := range r.topics {
 		for _, p := range t.partitions {
-			if p.stopped || t.state == mirrortag.Sealed {
+			if p.stopped || t.state == tags.MirrorSealed {
 				continue
 			}
 			p.next = p.saved.Start

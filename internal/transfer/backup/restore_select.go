@@ -13,8 +13,8 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/backupfile"
-	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/schemalog"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/destination"
 )
 
@@ -148,7 +148,7 @@ func (r *restoreRun) selectTopics(ctx context.Context, mirrors []destination.Mir
 func (r *restoreRun) newTopic(saved *backupfile.Topic) *topicRestore {
 	t := &topicRestore{
 		saved: saved, name: r.newName(saved.Name),
-		source: mirrortag.Source{Restore: true, Cluster: r.tag.String(), Topic: saved.Name},
+		source: tags.MirrorSource{Restore: true, Cluster: r.tag.String(), Topic: saved.Name},
 	}
 	for i, p := range saved.Partitions {
 		target := destination.Target{Partition: mirror.Partition{Topic: t.name, Index: int32(i)}, Source: t.source}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/backup"
 	"github.com/kalda/kalda/internal/transfer/destination"
 )
@@ -90,7 +90,7 @@ func TestUntil_ResumesAfterAKillAtAnyTime(t *testing.T) {
 		tag := fmt.Sprint(later.ID, "@", until.UTC().Format(time.RFC3339Nano))
 		r.must(destination.New(client).Ensure(r.t.Context(), []destination.Topic{{
 			Name: "old-t", Partitions: 1, ReplicationFactor: 1,
-			Source: mirrortag.Source{Restore: true, Cluster: tag, Topic: "t"},
+			Source: tags.MirrorSource{Restore: true, Cluster: tag, Topic: "t"},
 		}})[0].Err)
 		r.equal(r.restore(backup.RestoreOptions{Prefix: "old-", Until: until}, 0).Topics, 1)
 		r.equal(r.read("old-t"), "0:fast 1:added")

@@ -12,7 +12,7 @@ import (
 
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/testing/clustertest"
 )
 
@@ -57,18 +57,18 @@ func TestMirrorSettingNeedsClusterAction(t *testing.T) {
 	withUser(t, func(f *fixture, client *kgo.Client) {
 		user, denied := kadm.NewClient(client), clienterr.ClusterAuthorizationFailed
 		f.allow(kadm.NewACLs().Topics("*"), kadm.OpAll)
-		value := mirrortag.Setting{State: mirrortag.Adopting}.String()
-		_, err := user.CreateTopic(f.ctx, 1, 1, map[string]*string{mirrortag.Key: &value}, "own")
+		value := tags.MirrorSetting{State: tags.MirrorAdopting}.String()
+		_, err := user.CreateTopic(f.ctx, 1, 1, map[string]*string{tags.MirrorKey: &value}, "own")
 		f.is(err, denied)
 
 		f.CreateTopic("own", 1, 1)
-		f.CreateTopic("marked", 1, 1, mirrortag.Key+"="+value)
+		f.CreateTopic("marked", 1, 1, tags.MirrorKey+"="+value)
 		outcome := func(results kadm.AlterConfigsResponses, err error) error {
 			f.is(err, nil)
 			return results[0].Err
 		}
-		set := []kadm.AlterConfig{{Name: mirrortag.Key, Value: &value}}
-		remove := []kadm.AlterConfig{{Name: mirrortag.Key, Op: kadm.DeleteConfig}}
+		set := []kadm.AlterConfig{{Name: tags.MirrorKey, Value: &value}}
+		remove := []kadm.AlterConfig{{Name: tags.MirrorKey, Op: kadm.DeleteConfig}}
 		f.is(outcome(user.AlterTopicConfigs(f.ctx, set, "own")), denied)
 		f.is(outcome(user.AlterTopicConfigsState(f.ctx, set, "own")), denied)
 		// A program that writes back what it has read, or omits the key, changes nothing.

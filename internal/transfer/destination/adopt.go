@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // adopt turns existing topics into mirrors, if they never had a record. The steps are:
@@ -20,24 +20,24 @@ import (
 // So a process that dies between two steps never leaves other records in a mirroring topic.
 func (w *Writer) adopt(ctx context.Context, jobs []*topicJob) {
 	w.requireEmpty(ctx, jobs)
-	w.advanceAdoption(ctx, withoutFailed(jobs), mirrortag.Adopting)
+	w.advanceAdoption(ctx, withoutFailed(jobs), tags.MirrorAdopting)
 	if closed := withoutFailed(jobs); len(closed) > 0 {
-		failAll(closed, w.awaitBrokers(ctx, namesOf(closed), mirrortag.Adopting, mirrortag.Mirroring))
+		failAll(closed, w.awaitBrokers(ctx, namesOf(closed), tags.MirrorAdopting, tags.Mirroring))
 		failAll(closed, w.describe(ctx, closed)) // It may have got more partitions.
 	}
 	w.requireEmpty(ctx, withoutFailed(jobs))
-	w.advanceAdoption(ctx, withoutFailed(jobs), mirrortag.Mirroring)
+	w.advanceAdoption(ctx, withoutFailed(jobs), tags.Mirroring)
 	var refused []*topicJob
 	for _, j := range jobs {
 		j.Created = j.Created || j.Err == nil
-		if Permanent(j.Err) && j.State == mirrortag.Adopting {
+		if Permanent(j.Err) && j.State == tags.MirrorAdopting {
 			refused = append(refused, j)
 		}
 	}
-	w.advanceAdoption(ctx, refused, mirrortag.None)
+	w.advanceAdoption(ctx, refused, tags.NoMirror)
 }
 
-func (w *Writer) advanceAdoption(ctx context.Context, jobs []*topicJob, state mirrortag.State) {
+func (w *Writer) advanceAdoption(ctx context.Context, jobs []*topicJob, state tags.MirrorState) {
 	plans := map[string]changes{}
 	for _, j := range jobs {
 		plans[j.Name] = changeState(j.Source, state)
@@ -69,7 +69,7 @@ func (w *Writer) requireEmpty(ctx context.Context, jobs []*topicJob) {
 		case j.Err != nil:
 		case r.Err != nil && !errors.Is(r.Err, ErrNotMirror):
 			j.Err = r.Err
-		case r.State != j.State || r.State > mirrortag.Adopting:
+		case r.State != j.State || r.State > tags.MirrorAdopting:
 			j.Err = errBrokerBehind
 		case r.End > 0:
 			j.Err = fmt.Errorf("%w: %s ends at offset %d; delete the topic there, or leave it out", ErrNotEmpty, targets[i].Partition, r.End)

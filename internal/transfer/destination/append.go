@@ -7,16 +7,16 @@ import (
 
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/batch"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // Target is a partition of the destination, and the source that it must be a copy of.
 type Target struct {
 	Partition mirror.Partition
-	Source    mirrortag.Source
+	Source    tags.MirrorSource
 }
 
-func targetsOf(topic string, partitions int32, source mirrortag.Source) []Target {
+func targetsOf(topic string, partitions int32, source tags.MirrorSource) []Target {
 	targets := make([]Target, partitions)
 	for i := range partitions {
 		targets[i] = Target{Partition: mirror.Partition{Topic: topic, Index: i}, Source: source}
@@ -42,7 +42,7 @@ type Append struct {
 // a batch; the batches before that one are then copied.
 type Result struct {
 	Err                          error
-	State                        mirrortag.State
+	State                        tags.MirrorState
 	LogStart, End, HighWatermark int64
 	OpenTransactions             int
 }
@@ -54,7 +54,7 @@ func (w *Writer) Append(ctx context.Context, appends []Append) []Result {
 	badBatches := make([]error, len(appends))
 	pending := make([]*exchange, len(appends))
 	for i, a := range appends {
-		x := &exchange{Target: a.Target, state: mirrortag.Mirroring, result: &results[i]}
+		x := &exchange{Target: a.Target, state: tags.Mirroring, result: &results[i]}
 		x.end, x.logStart = max(a.End, 0), a.LogStart
 		x.unsent, badBatches[i] = convert(a.Batches, batch.Offset(x.end), batch.Offset(a.FillTo))
 		pending[i], results[i].End = x, x.end
@@ -84,7 +84,7 @@ func (w *Writer) Probe(ctx context.Context, targets []Target) []Result {
 	results := make([]Result, len(targets))
 	probes := make([]*exchange, len(targets))
 	for i, t := range targets {
-		probes[i] = &exchange{Target: t, state: mirrortag.Mirroring, end: mirrortag.Any, result: &results[i]}
+		probes[i] = &exchange{Target: t, state: tags.Mirroring, end: tags.Unchecked, result: &results[i]}
 	}
 	w.exchangeAll(ctx, probes)
 	return results

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/format/batch"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/testing/clustertest"
 )
 
@@ -92,7 +92,7 @@ func TestTopicRulesDoNotChangeOrRefuseCopies(t *testing.T) {
 func TestProducerIDsStayApartInAChain(t *testing.T) {
 	run(t, oneBroker, func(_ *testing.T, f *fixture) {
 		f.create()
-		f.copy(0, build(producedBy(0, mirrortag.ProducerIDShift, false), "a"), build(producedBy(1, 0, false), "b"))
+		f.copy(0, build(producedBy(0, tags.ProducerIDShift, false), "a"), build(producedBy(1, 0, false), "b"))
 		f.promote(f.mirrors())
 		f.Produce("t", 0, "c") // by the local producer 0, with the same sequence
 		f.reads("0=a 1=b 2=c")

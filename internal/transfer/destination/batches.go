@@ -6,7 +6,7 @@ import (
 	"math"
 
 	"github.com/kalda/kalda/internal/format/batch"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // maxGap bounds the offsets that are filled at once. Every 2^31 of them cost a segment, and no checksum
@@ -43,7 +43,7 @@ func convert(source []byte, end, fillTo batch.Offset) ([]byte, error) {
 			continue
 		}
 		if id := v.ProducerID(); id >= 0 {
-			v.SetProducerID(id + mirrortag.ProducerIDShift)
+			v.SetProducerID(id + tags.ProducerIDShift)
 		}
 		c.end = v.LastOffset() + 1
 	}
@@ -83,7 +83,7 @@ func (c *converter) check(b []byte, oldEnd batch.Offset) (batch.View, error) {
 		return nil, fmt.Errorf("%w: offset %d follows offset %d", ErrCorrupt, v.BaseOffset(), c.end-1)
 	case v.BaseOffset() < c.end && v.LastOffset() >= c.end && v.Count() > 0:
 		return nil, fmt.Errorf("%w: at offset %d, between %d and %d", ErrStraddle, c.end, v.BaseOffset(), v.LastOffset())
-	case v.ProducerID() > math.MaxInt64-mirrortag.ProducerIDShift:
+	case v.ProducerID() > math.MaxInt64-tags.ProducerIDShift:
 		return nil, fmt.Errorf("%w: %d, at offset %d", ErrProducerID, v.ProducerID(), v.BaseOffset())
 	}
 	return v, c.checkGap(v.BaseOffset())
@@ -100,7 +100,7 @@ func (c *converter) checkGap(to batch.Offset) error {
 // so that a segment rolls and expires as it would without them.
 func (c *converter) fill(to batch.Offset, timestamp int64) {
 	for c.end < to {
-		n := min(to-c.end, mirrortag.MaxBatchSpan)
+		n := min(to-c.end, tags.MaxBatchSpan)
 		c.out = batch.AppendEmpty(c.out, c.end, int32(n), timestamp)
 		c.end += n
 	}
@@ -112,7 +112,7 @@ func cutRequest(batches []byte) (first, rest []byte) {
 	for size < len(batches) {
 		v := batch.View(batches[size:])
 		span := v.LastOffset() + 1 - batch.View(batches).BaseOffset()
-		if size > 0 && (size+v.Size() > maxRequestBytes || span > mirrortag.MaxAppendSpan) {
+		if size > 0 && (size+v.Size() > maxRequestBytes || span > tags.MaxAppendSpan) {
 			break
 		}
 		size += v.Size()

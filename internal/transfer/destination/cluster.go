@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/nullable"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/peer/request"
 )
 
@@ -37,7 +37,7 @@ func checkBroker(ctx context.Context, broker kmsg.Requestor) error {
 	if err != nil {
 		return err
 	}
-	code, known := mirrortag.GetAccess(&resp.UnknownTags)
+	code, known := tags.GetMirrorAccess(&resp.UnknownTags)
 	switch {
 	case !known:
 		return fmt.Errorf("%w: %w", ErrRefused, ErrOldBroker)
@@ -147,7 +147,7 @@ func (w *Writer) cachedLayouts(ctx context.Context, names []string) map[string]*
 			unknown = append(unknown, name)
 		}
 	}
-	if w.brokersShow(ctx, unknown, mirrortag.None) == nil {
+	if w.brokersShow(ctx, unknown, tags.NoMirror) == nil {
 		for _, name := range unknown {
 			found[name] = &layout{err: ErrNotMirror}
 		}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // permanentError is an error that trying again does not mend.
@@ -51,7 +51,7 @@ func brokerError(code int16, message *string) error {
 	err := kerr.FromWire(code)
 	if err != nil && message != nil && *message != "" {
 		err = fmt.Errorf("%w: %s", err, *message)
-		if *message == "Unknown topic config name: "+mirrortag.Key { // Check cannot ask the controllers.
+		if *message == "Unknown topic config name: "+tags.MirrorKey { // Check cannot ask the controllers.
 			err = ErrOldBroker
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/nullable"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // maxRequestBytes bounds the batches in one request, unless a single batch is larger.
@@ -21,7 +21,7 @@ const maxRequestBytes = 4 << 20
 // exchange is one partition's part of a conditional append and of its response.
 type exchange struct {
 	Target
-	state         mirrortag.State // that the topic must have
+	state         tags.MirrorState // that the topic must have
 	end, logStart int64
 	records       []byte
 	result        *Result
@@ -35,11 +35,11 @@ type exchange struct {
 type appendRequest struct{ *kmsg.ProduceRequest }
 
 func newAppendRequest() appendRequest {
-	return appendRequest{&kmsg.ProduceRequest{Acks: mirrortag.Acks, TimeoutMillis: brokerTimeoutMs}}
+	return appendRequest{&kmsg.ProduceRequest{Acks: tags.ConditionalAcks, TimeoutMillis: brokerTimeoutMs}}
 }
 
 // MaxVersion implements kmsg.Request.
-func (appendRequest) MaxVersion() int16 { return mirrortag.MaxVersion }
+func (appendRequest) MaxVersion() int16 { return tags.MaxConditionalVersion }
 
 // exchangeAll sends each exchange to its partition's leader, and again if that may help. The condition makes
 // a repetition harmless.
@@ -103,11 +103,11 @@ func send(ctx context.Context, broker kmsg.Requestor, run []*exchange) error {
 	for i, x := range run {
 		if i == 0 || x.Partition.Topic != run[i-1].Partition.Topic || x.Source != run[i-1].Source {
 			t := kmsg.ProduceRequestTopic{Topic: x.Partition.Topic}
-			mirrortag.SetExpected(&t.UnknownTags, mirrortag.Setting{State: x.state, Source: x.Source})
+			tags.SetExpectedMirror(&t.UnknownTags, tags.MirrorSetting{State: x.state, Source: x.Source})
 			req.Topics = append(req.Topics, t)
 		}
 		p := kmsg.ProduceRequestTopicPartition{Partition: x.Partition.Index, Records: x.records}
-		mirrortag.Condition{End: x.end, LeaderEpoch: mirrortag.Any, LogStart: x.logStart}.Set(&p.UnknownTags)
+		tags.Condition{End: x.end, LeaderEpoch: tags.Unchecked, LogStart: x.logStart}.Set(&p.UnknownTags)
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, p)
 	}
@@ -134,7 +134,7 @@ func (x *exchange) read(answer *kmsg.ProduceResponseTopicPartition) error {
 	if code == kerr.ThrottlingQuotaExceeded {
 		return ErrUploading
 	}
-	s, compared := mirrortag.GetStatus(&answer.UnknownTags)
+	s, compared := tags.GetPartitionStatus(&answer.UnknownTags)
 	isVerdict := code == kerr.None || code == kerr.OffsetOutOfRange || code == kerr.PolicyViolation
 	if !compared || !isVerdict {
 		return cmp.Or(brokerError(answer.ErrorCode, answer.ErrorMessage), ErrOldBroker)
@@ -148,20 +148,20 @@ func (x *exchange) read(answer *kmsg.ProduceResponseTopicPartition) error {
 		return nil
 	case code == kerr.OffsetOutOfRange:
 		return fmt.Errorf("%w: at %d, not at %d", ErrEndMoved, s.End, x.end)
-	case s.OtherSource && s.State != mirrortag.None:
+	case s.OtherSource && s.State != tags.NoMirror:
 		return fmt.Errorf("%w: %s", ErrOtherSource, nullable.ValueOr(answer.ErrorMessage, ""))
 	}
 	return stateError(s.State)
 }
 
 // stateError is the error for a topic that has this state instead of the expected one.
-func stateError(actual mirrortag.State) error {
+func stateError(actual tags.MirrorState) error {
 	switch actual {
-	case mirrortag.None:
+	case tags.NoMirror:
 		return ErrNotMirror
-	case mirrortag.Sealed:
+	case tags.MirrorSealed:
 		return ErrSealed
-	case mirrortag.Mirroring:
+	case tags.Mirroring:
 		return errNotSealed
 	}
 	return errBrokerBehind

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // ValidateSeal returns the error with which the controller would refuse Seal. It changes nothing.
@@ -16,7 +16,7 @@ func (w *Writer) ValidateSeal(ctx context.Context, mirrors []Mirror) error {
 	for run := range slices.Chunk(mirrors, maxEntries) {
 		plans := map[string]changes{}
 		for _, m := range run {
-			plans[m.Name] = changeState(m.Setting.Source, mirrortag.Sealed)
+			plans[m.Name] = changeState(m.Setting.Source, tags.MirrorSealed)
 		}
 		req := alterRequest(slices.Sorted(maps.Keys(plans)), plans)
 		req.ValidateOnly = true

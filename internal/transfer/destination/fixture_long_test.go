@@ -11,12 +11,12 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/core/mirror"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/testing/clustertest"
 )
 
 var (
-	origin = mirrortag.Source{Cluster: "source", Topic: "t", TopicID: [16]byte{7}}
+	origin = tags.MirrorSource{Cluster: "source", Topic: "t", TopicID: [16]byte{7}}
 	target = Target{Partition: mirror.Partition{Topic: "t"}, Source: origin}
 
 	oneBroker    = clustertest.Config{Combined: 1, Properties: quickTasks}

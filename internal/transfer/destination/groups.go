@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 const (
@@ -46,14 +46,14 @@ type groupJob struct {
 // CommitOffsets commits groups' offsets, at most up to the copied records. Brokers accept them only while the
 // topics have the given state, so a slow copier cannot move a group after the seal. The results are sorted
 // by group.
-func (w *Writer) CommitOffsets(ctx context.Context, state mirrortag.State, offsets []Offset) []GroupResult {
+func (w *Writer) CommitOffsets(ctx context.Context, state tags.MirrorState, offsets []Offset) []GroupResult {
 	return w.setOffsets(ctx, state, offsets, w.commit)
 }
 
 // offsetSender sends one request with sorted offsets of one group.
-type offsetSender func(context.Context, mirrortag.State, []Offset) error
+type offsetSender func(context.Context, tags.MirrorState, []Offset) error
 
-func (w *Writer) setOffsets(ctx context.Context, state mirrortag.State, offsets []Offset, send offsetSender,
+func (w *Writer) setOffsets(ctx context.Context, state tags.MirrorState, offsets []Offset, send offsetSender,
 ) []GroupResult {
 	jobs := w.clamp(ctx, state, offsets)
 	results := make([]GroupResult, len(jobs))
@@ -81,7 +81,7 @@ func (w *Writer) setOffsets(ctx context.Context, state mirrortag.State, offsets 
 }
 
 // clamp sorts offsets into their groups, and lowers them to the committed ends of their partitions.
-func (w *Writer) clamp(ctx context.Context, state mirrortag.State, offsets []Offset) map[string]*groupJob {
+func (w *Writer) clamp(ctx context.Context, state tags.MirrorState, offsets []Offset) map[string]*groupJob {
 	var targets []Target
 	index := map[Target]int{}
 	for _, o := range offsets {
@@ -108,14 +108,14 @@ func (w *Writer) clamp(ctx context.Context, state mirrortag.State, offsets []Off
 }
 
 // requireState returns a probe's error, or one for another state.
-func (r Result) requireState(state mirrortag.State) error {
+func (r Result) requireState(state tags.MirrorState) error {
 	if r.Err == nil && r.State != state {
 		return stateError(r.State)
 	}
 	return r.Err
 }
 
-func commitGroup(ctx context.Context, state mirrortag.State, offsets []Offset, send offsetSender) error {
+func commitGroup(ctx context.Context, state tags.MirrorState, offsets []Offset, send offsetSender) error {
 	var refused error
 	slices.SortStableFunc(offsets, func(a, b Offset) int { return a.Partition.Compare(b.Partition) })
 	size := func(o Offset) int { return len(o.Group) + len(o.Partition.Topic) + len(o.Metadata) }
@@ -131,7 +131,7 @@ func commitGroup(ctx context.Context, state mirrortag.State, offsets []Offset, s
 
 // commit sends sorted offsets of one group as a client without membership, which a coordinator refuses if the
 // group has members. They have no leader epoch: a Java consumer would wait for the source's to appear here.
-func (w *Writer) commit(ctx context.Context, state mirrortag.State, offsets []Offset) error {
+func (w *Writer) commit(ctx context.Context, state tags.MirrorState, offsets []Offset) error {
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group = offsets[0].Group
 	for i, o := range offsets {
@@ -141,7 +141,7 @@ func (w *Writer) commit(ctx context.Context, state mirrortag.State, offsets []Of
 				return l.err
 			}
 			t := kmsg.OffsetCommitRequestTopic{Topic: topic, TopicID: l.id}
-			mirrortag.SetExpected(&t.UnknownTags, mirrortag.Setting{State: state, Source: o.Source})
+			tags.SetExpectedMirror(&t.UnknownTags, tags.MirrorSetting{State: state, Source: o.Source})
 			req.Topics = append(req.Topics, t)
 		}
 		t := &req.Topics[len(req.Topics)-1]
@@ -167,12 +167,12 @@ func (w *Writer) commit(ctx context.Context, state mirrortag.State, offsets []Of
 	return refused
 }
 
-func commitError(code kerr.Code, expected mirrortag.State) error {
+func commitError(code kerr.Code, expected tags.MirrorState) error {
 	switch code {
 	case kerr.UnknownMemberID, kerr.IllegalGeneration, kerr.RebalanceInProgress, kerr.StaleMemberEpoch:
 		return ErrGroupActive
 	case kerr.PolicyViolation:
-		if expected == mirrortag.Sealed {
+		if expected == tags.MirrorSealed {
 			return errNotSealed
 		}
 		return ErrSealed

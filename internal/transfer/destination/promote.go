@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // Mirror is a topic that has the mirror setting.
@@ -17,7 +17,7 @@ type Mirror struct {
 	Name       string
 	ID         [16]byte // in the destination
 	Partitions int32
-	Setting    mirrortag.Setting
+	Setting    tags.MirrorSetting
 }
 
 // Targets returns the topic's partitions.
@@ -34,7 +34,7 @@ func (w *Writer) Mirrors(ctx context.Context, match func(topic string) bool) (mi
 		}
 		names := slices.Sorted(maps.Keys(layouts))
 		names = slices.DeleteFunc(names, func(name string) bool { return match != nil && !match(name) })
-		found, err := fetchOverrides(ctx, w.client, names, mirrortag.Key)
+		found, err := fetchOverrides(ctx, w.client, names, tags.MirrorKey)
 		if err != nil {
 			return err
 		}
@@ -43,7 +43,7 @@ func (w *Writer) Mirrors(ctx context.Context, match func(topic string) bool) (mi
 			if err := cmp.Or(found[name].err, l.err); err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) {
 				return fmt.Errorf("topic %s: %w", name, err)
 			}
-			if setting.State != mirrortag.None {
+			if setting.State != tags.NoMirror {
 				m := Mirror{Name: name, ID: l.id, Partitions: int32(len(l.leaders)), Setting: setting}
 				mirrors = append(mirrors, m)
 			}
@@ -56,22 +56,22 @@ func (w *Writer) Mirrors(ctx context.Context, match func(topic string) bool) (mi
 // Seal ends the copying. Once it returns, no broker accepts a copier's batches or offsets for these topics.
 // It leaves a topic alone that has been released, or whose adoption is unfinished.
 func (w *Writer) Seal(ctx context.Context, mirrors []Mirror) error {
-	return w.setState(ctx, mirrors, mirrortag.Sealed)
+	return w.setState(ctx, mirrors, tags.MirrorSealed)
 }
 
 // Unseal lets the copying go on. It must not follow AbortOpen, whose markers take offsets of the source.
 func (w *Writer) Unseal(ctx context.Context, mirrors []Mirror) error {
-	isAdopting := func(m Mirror) bool { return m.Setting.State == mirrortag.Adopting }
-	return w.setState(ctx, slices.DeleteFunc(slices.Clone(mirrors), isAdopting), mirrortag.Mirroring)
+	isAdopting := func(m Mirror) bool { return m.Setting.State == tags.MirrorAdopting }
+	return w.setState(ctx, slices.DeleteFunc(slices.Clone(mirrors), isAdopting), tags.Mirroring)
 }
 
 // Release makes sealed topics ordinary ones. Once it returns, every broker accepts writes to them.
 func (w *Writer) Release(ctx context.Context, mirrors []Mirror) error {
-	return w.setState(ctx, mirrors, mirrortag.None)
+	return w.setState(ctx, mirrors, tags.NoMirror)
 }
 
 // setState changes the topics' state, and waits until every broker knows.
-func (w *Writer) setState(ctx context.Context, mirrors []Mirror, state mirrortag.State) error {
+func (w *Writer) setState(ctx context.Context, mirrors []Mirror, state tags.MirrorState) error {
 	for run := range slices.Chunk(mirrors, maxEntries) {
 		plans := map[string]changes{}
 		for _, m := range run {
@@ -97,11 +97,11 @@ func (w *Writer) setState(ctx context.Context, mirrors []Mirror, state mirrortag
 		if err != nil {
 			return err
 		}
-		if w.awaitBrokers(ctx, refused, mirrortag.None, mirrortag.Adopting) != nil {
+		if w.awaitBrokers(ctx, refused, tags.NoMirror, tags.MirrorAdopting) != nil {
 			return refusal
 		}
 		// A second process may have finished the promotion meanwhile.
-		if err := w.awaitBrokers(ctx, changed, state, mirrortag.None); err != nil {
+		if err := w.awaitBrokers(ctx, changed, state, tags.NoMirror); err != nil {
 			return err
 		}
 	}
@@ -126,13 +126,13 @@ func (w *Writer) AbortOpen(ctx context.Context, mirrors []Mirror) (aborted int, 
 	}
 	var aborts []*exchange
 	for i, r := range w.Probe(ctx, targets) {
-		switch err := r.requireState(mirrortag.Sealed); {
-		case errors.Is(err, ErrNotMirror) || r.State == mirrortag.Adopting:
+		switch err := r.requireState(tags.MirrorSealed); {
+		case errors.Is(err, ErrNotMirror) || r.State == tags.MirrorAdopting:
 		case err != nil:
 			return 0, fmt.Errorf("%s: %w", targets[i].Partition, err)
 		case r.OpenTransactions > 0:
 			aborted += r.OpenTransactions
-			aborts = append(aborts, &exchange{Target: targets[i], state: mirrortag.Sealed, end: r.End, result: &r})
+			aborts = append(aborts, &exchange{Target: targets[i], state: tags.MirrorSealed, end: r.End, result: &r})
 		}
 	}
 	w.exchangeAll(ctx, aborts)

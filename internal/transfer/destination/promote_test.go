@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 func TestPromotionAbortsWhatIsOpen(t *testing.T) {
@@ -79,7 +79,7 @@ func TestLocalTransactionEndsWithoutAMarker(t *testing.T) {
 	})
 }
 
-func (f *fixture) commit(state mirrortag.State, offset int64) GroupResult {
+func (f *fixture) commit(state tags.MirrorState, offset int64) GroupResult {
 	return f.w.CommitOffsets(f.ctx, state, []Offset{{Target: target, Group: "g", Offset: offset, Metadata: "m"}})[0]
 }
 
@@ -93,24 +93,24 @@ func TestGroupOffsets(t *testing.T) {
 	run(t, threeBrokers, func(_ *testing.T, f *fixture) {
 		f.create()
 		f.copy(0, plain(0, "a", "b"))
-		f.prints(f.commit(mirrortag.Mirroring, 9), "{g <nil>}")
+		f.prints(f.commit(tags.Mirroring, 9), "{g <nil>}")
 		o := f.committed()
 		f.prints([]any{o.At, o.LeaderEpoch, o.Metadata}, "[2 -1 m]")
 
 		mirrors := f.mirrors()
 		f.is(f.w.Seal(f.ctx, mirrors), nil)
-		f.prints(f.commit(mirrortag.Sealed, 1), "{g <nil>}")
-		f.is(f.commit(mirrortag.Mirroring, 0).Err, ErrSealed)
+		f.prints(f.commit(tags.MirrorSealed, 1), "{g <nil>}")
+		f.is(f.commit(tags.Mirroring, 0).Err, ErrSealed)
 		delayed := []Offset{{Target: target, Group: "g"}} // It was clamped before the seal.
-		f.is(f.w.commit(f.ctx, mirrortag.Mirroring, delayed), ErrSealed)
+		f.is(f.w.commit(f.ctx, tags.Mirroring, delayed), ErrSealed)
 
 		member := f.Client(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
 		f.prints(member.PollFetches(f.ctx).Records()[0].Offset, "1")
-		f.is(f.commit(mirrortag.Sealed, 0).Err, ErrGroupActive)
+		f.is(f.commit(tags.MirrorSealed, 0).Err, ErrGroupActive)
 		member.Close()
 
 		f.is(f.w.Release(f.ctx, mirrors), nil)
-		f.is(f.w.commit(f.ctx, mirrortag.Sealed, delayed), errNotSealed)
+		f.is(f.w.commit(f.ctx, tags.MirrorSealed, delayed), errNotSealed)
 		f.prints(f.committed().At, "1")
 	})
 }

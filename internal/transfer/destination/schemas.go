@@ -6,8 +6,8 @@ import (
 
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/batch"
-	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/schemalog"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // maxSchemaBytes bounds a batch of schemas before its compression, unless a single one is larger.
@@ -17,7 +17,7 @@ const maxSchemaBytes = 256 << 10
 // end that the records were planned for. Otherwise it returns ErrEndMoved. The topic must have the
 // expected setting, which is either none or sealed.
 func (w *Writer) AppendSchemas(
-	ctx context.Context, expected mirrortag.Setting, end int64, records []schemalog.Record,
+	ctx context.Context, expected tags.MirrorSetting, end int64, records []schemalog.Record,
 ) error {
 	target := Target{Partition: mirror.Partition{Topic: schemalog.Topic}, Source: expected.Source}
 	for _, run := range chunkBy(records, maxSchemaBytes, func(r schemalog.Record) int { return len(r.Value) }) {

@@ -15,8 +15,8 @@ import (
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/nullable"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/peer/request"
 )
 
@@ -68,7 +68,7 @@ func selectSettings(source map[string]string) (copied map[string]string, leftOut
 	copied = map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(source)) {
 		switch value := source[name]; {
-		case name == mirrortag.Key: // The source is itself a mirror.
+		case name == tags.MirrorKey: // The source is itself a mirror.
 		case mirror.IsTieringKey(name): // See enableTiering.
 		case value == "" && strings.HasSuffix(name, ".throttled.replicas"): // Earlier balancers left these.
 		case accepts(name, value):
@@ -106,9 +106,9 @@ func planSettings(current, wanted map[string]string, replicas int) changes {
 }
 
 // changeState returns the change that gives a copy of source a state.
-func changeState(source mirrortag.Source, state mirrortag.State) changes {
-	value := mirrortag.Setting{State: state, Source: source}.String()
-	return changes{mirrortag.Key: nullable.NullIfEmpty(value)}
+func changeState(source tags.MirrorSource, state tags.MirrorState) changes {
+	value := tags.MirrorSetting{State: state, Source: source}.String()
+	return changes{tags.MirrorKey: nullable.NullIfEmpty(value)}
 }
 
 // alter changes the settings of topics, and returns the outcome for each.
@@ -175,7 +175,7 @@ type overrides struct {
 	values map[string]string
 }
 
-func (o overrides) setting() mirrortag.Setting { return mirrortag.Parse(o.values[mirrortag.Key]) }
+func (o overrides) setting() tags.MirrorSetting { return tags.ParseMirror(o.values[tags.MirrorKey]) }
 
 func (o overrides) isMissing() bool { return errors.Is(o.err, kerr.UnknownTopicOrPartition) }
 
@@ -208,12 +208,12 @@ func fetchOverrides(
 
 // brokersShow fails unless each topic has one of the states on every running broker. A topic that does not
 // exist has the state None. A broker that is down reads all metadata before it leads or coordinates again.
-func (w *Writer) brokersShow(ctx context.Context, topics []string, states ...mirrortag.State) error {
+func (w *Writer) brokersShow(ctx context.Context, topics []string, states ...tags.MirrorState) error {
 	if len(topics) == 0 {
 		return nil
 	}
 	_, err := w.askEachBroker(ctx, func(broker kmsg.Requestor) error {
-		found, err := fetchOverrides(ctx, broker, topics, mirrortag.Key)
+		found, err := fetchOverrides(ctx, broker, topics, tags.MirrorKey)
 		if err != nil {
 			return err
 		}
@@ -231,6 +231,6 @@ func (w *Writer) brokersShow(ctx context.Context, topics []string, states ...mir
 }
 
 // awaitBrokers waits until brokersShow succeeds.
-func (w *Writer) awaitBrokers(ctx context.Context, topics []string, states ...mirrortag.State) error {
+func (w *Writer) awaitBrokers(ctx context.Context, topics []string, states ...tags.MirrorState) error {
 	return retry(ctx, func() error { return w.brokersShow(ctx, topics, states...) })
 }

@@ -7,20 +7,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // SetShareOffsets is CommitOffsets for the start offsets of share groups.
-func (w *Writer) SetShareOffsets(ctx context.Context, state mirrortag.State, offsets []Offset) []GroupResult {
+func (w *Writer) SetShareOffsets(
+	ctx context.Context, state tags.MirrorState, offsets []Offset,
+) []GroupResult {
 	return w.setOffsets(ctx, state, offsets, w.alterShareOffsets)
 }
 
-func (w *Writer) alterShareOffsets(ctx context.Context, state mirrortag.State, offsets []Offset) error {
+func (w *Writer) alterShareOffsets(ctx context.Context, state tags.MirrorState, offsets []Offset) error {
 	req := &kmsg.AlterShareGroupOffsetsRequest{GroupID: offsets[0].Group}
 	for i, o := range offsets {
 		if topic := o.Partition.Topic; i == 0 || topic != offsets[i-1].Partition.Topic {
 			t := kmsg.AlterShareGroupOffsetsRequestTopic{Topic: topic}
-			mirrortag.SetExpected(&t.UnknownTags, mirrortag.Setting{State: state, Source: o.Source})
+			tags.SetExpectedMirror(&t.UnknownTags, tags.MirrorSetting{State: state, Source: o.Source})
 			req.Topics = append(req.Topics, t)
 		}
 		t := &req.Topics[len(req.Topics)-1]

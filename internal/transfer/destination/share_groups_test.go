@@ -5,7 +5,7 @@ package destination
 import (
 	"testing"
 
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/source"
 )
 
@@ -18,10 +18,10 @@ func TestShareOffsetsAreFencedByTheSeal(t *testing.T) {
 		f.is(err, nil)
 		f.is(f.w.Seal(f.ctx, mirrors), nil)
 		final := []Offset{{Target: target, Group: "g", Offset: 1}}
-		f.is(f.w.SetShareOffsets(f.ctx, mirrortag.Sealed, final)[0].Err, nil)
+		f.is(f.w.SetShareOffsets(f.ctx, tags.MirrorSealed, final)[0].Err, nil)
 
 		late := []Offset{{Target: target, Group: "g", Offset: 0}}
-		f.is(f.w.alterShareOffsets(f.ctx, mirrortag.Mirroring, late), ErrSealed)
+		f.is(f.w.alterShareOffsets(f.ctx, tags.Mirroring, late), ErrSealed)
 		groups, err := source.ShareGroups(f.ctx, f.Client(), nil)
 		f.is(err, nil)
 		f.prints(groups[0].Offsets[0].Offset, "1")

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/nullable"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // maxRecords bounds the metadata records that one request causes: one for each topic, partition and setting.
@@ -22,7 +22,7 @@ const maxRecords = 5_000
 // Topic describes the copy of a topic.
 type Topic struct {
 	Name       string
-	Source     mirrortag.Source
+	Source     tags.MirrorSource
 	Partitions int32
 	// ReplicationFactor is lowered to the number of brokers. Below 1, the destination's default applies.
 	ReplicationFactor int16
@@ -36,7 +36,7 @@ type Topic struct {
 type TopicResult struct {
 	Err     error
 	ID      [16]byte // in the destination
-	State   mirrortag.State
+	State   tags.MirrorState
 	Created bool     // or adopted
 	LeftOut []string // the keys of Configs that are not copied
 	// Untiered says why the copy of a tiered topic is not tiered.
@@ -132,26 +132,26 @@ func (w *Writer) ensureOnce(ctx context.Context, jobs []*topicJob) error {
 	var gone, missing, ordinary []*topicJob
 	for _, j := range withoutFailed(jobs) {
 		switch {
-		case j.State == mirrortag.None && j.MustExist:
+		case j.State == tags.NoMirror && j.MustExist:
 			gone = append(gone, j)
 		case j.current.isMissing():
 			missing = append(missing, j)
-		case j.State == mirrortag.None || j.State == mirrortag.Adopting:
+		case j.State == tags.NoMirror || j.State == tags.MirrorAdopting:
 			ordinary = append(ordinary, j)
 		}
 	}
-	failAll(gone, cmp.Or(w.brokersShow(ctx, namesOf(gone), mirrortag.None), ErrNotMirror))
+	failAll(gone, cmp.Or(w.brokersShow(ctx, namesOf(gone), tags.NoMirror), ErrNotMirror))
 	failAll(missing, w.create(ctx, missing, false))
 	w.adopt(ctx, ordinary)
 	if added := withoutFailed(slices.Concat(missing, ordinary)); len(added) > 0 {
-		failAll(added, w.awaitBrokers(ctx, namesOf(added), mirrortag.Mirroring, mirrortag.Sealed))
+		failAll(added, w.awaitBrokers(ctx, namesOf(added), tags.Mirroring, tags.MirrorSealed))
 		failAll(added, w.describe(ctx, added))
 	}
 	plans := map[string]changes{}
 	for _, j := range withoutFailed(jobs) {
 		switch j.State {
-		case mirrortag.Sealed:
-		case mirrortag.Mirroring:
+		case tags.MirrorSealed:
+		case tags.Mirroring:
 			j.Err = w.grow(ctx, j)
 			plan := planSettings(j.current.values, j.wanted, j.layout.replicas)
 			if j.Configs != nil && len(plan) > 0 {
@@ -165,7 +165,7 @@ func (w *Writer) ensureOnce(ctx context.Context, jobs []*topicJob) error {
 	for _, j := range jobs {
 		j.Err = cmp.Or(j.Err, errs[j.Name])
 	}
-	isSealed := func(j *topicJob) bool { return j.State == mirrortag.Sealed }
+	isSealed := func(j *topicJob) bool { return j.State == tags.MirrorSealed }
 	w.enableTiering(ctx, slices.DeleteFunc(withoutFailed(jobs), isSealed))
 	return nil
 }
@@ -187,9 +187,9 @@ func (w *Writer) describe(ctx context.Context, jobs []*topicJob) error {
 		setting := j.current.setting()
 		j.ID, j.State = j.layout.id, setting.State
 		switch {
-		case j.State == mirrortag.Invalid:
+		case j.State == tags.MirrorInvalid:
 			j.Err = fmt.Errorf("%w: %s", ErrRefused, setting.Explain(j.Name))
-		case j.State != mirrortag.None && setting.Source != j.Source:
+		case j.State != tags.NoMirror && setting.Source != j.Source:
 			j.Err = fmt.Errorf("%w: of %s, not of %s", ErrOtherSource, setting.Source, j.Source)
 		case !j.current.isMissing():
 			j.Err = cmp.Or(j.current.err, j.layout.err)
@@ -216,7 +216,7 @@ func (w *Writer) create(ctx context.Context, jobs []*topicJob, validateOnly bool
 			t.ReplicationFactor = int16(min(int(j.ReplicationFactor), brokers))
 		}
 		values := planSettings(nil, j.wanted, brokers)
-		maps.Copy(values, changeState(j.Source, mirrortag.Mirroring))
+		maps.Copy(values, changeState(j.Source, tags.Mirroring))
 		for _, name := range slices.Sorted(maps.Keys(values)) {
 			t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: values[name]})
 		}
@@ -241,7 +241,7 @@ func (w *Writer) grow(ctx context.Context, j *topicJob) error {
 	for count := int32(len(j.layout.leaders)); count < j.Partitions; {
 		count += min(j.Partitions-count, maxRecords)
 		t := kmsg.CreatePartitionsRequestTopic{Topic: j.Name, Count: count}
-		mirrortag.SetExpected(&t.UnknownTags, j.current.setting())
+		tags.SetExpectedMirror(&t.UnknownTags, j.current.setting())
 		req := &kmsg.CreatePartitionsRequest{TimeoutMillis: brokerTimeoutMs}
 		req.Topics = append(req.Topics, t)
 		resp, err := call[*kmsg.CreatePartitionsResponse](ctx, w.client, req)

@@ -11,14 +11,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/testing/clustertest"
 )
 
 func (f *fixture) settings() map[string]string {
 	found, err := fetchOverrides(f.ctx, f.w.client, []string{"t"})
 	f.is(err, nil)
-	delete(found["t"].values, mirrortag.Key)
+	delete(found["t"].values, tags.MirrorKey)
 	return found["t"].values
 }
 
@@ -67,7 +67,7 @@ func TestManagingSettingsDoesNotEndAMirror(t *testing.T) {
 		_, err := f.Admin().AlterTopicConfigsState(f.ctx, []kadm.AlterConfig{{Name: "retention.ms", Value: new("-1")}}, "t")
 		f.is(err, nil)
 		f.prints(f.settings(), "map[retention.ms:-1]")
-		for _, change := range []changes{{mirrortag.Key: nil}, changeState(mirrortag.Source{}, mirrortag.Sealed)} {
+		for _, change := range []changes{{tags.MirrorKey: nil}, changeState(tags.MirrorSource{}, tags.MirrorSealed)} {
 			f.is(f.w.alter(f.ctx, map[string]changes{"t": change})["t"], kerr.PolicyViolation)
 		}
 		f.copy(0, plain(0, "a"))
@@ -83,7 +83,7 @@ func TestOnlyEmptyTopicsAreAdopted(t *testing.T) {
 			f.Produce(name, 0, "local")
 		}
 		// A process has found this topic empty, closed it just after the write, and died.
-		f.is(f.w.alter(f.ctx, map[string]changes{"raced": changeState(origin, mirrortag.Adopting)})["raced"], nil)
+		f.is(f.w.alter(f.ctx, map[string]changes{"raced": changeState(origin, tags.MirrorAdopting)})["raced"], nil)
 		for name, want := range map[string]error{"t": nil, "wide": ErrPartitionCount, "used": ErrNotEmpty, "raced": ErrNotEmpty} {
 			f.is(f.ensure(Topic{Name: name, Source: origin, Partitions: 1}).Err, want)
 		}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/mirror"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/source"
 )
 
@@ -55,7 +55,7 @@ func (c *copier) audit(ctx context.Context, p *partition) error {
 	audit := mirror.Audit{
 		Source:        source.WholeLog(ctx, c.from, p.Partition, throttle),
 		Copy:          source.WholeLog(ctx, c.to, p.Partition, count),
-		ProducerShift: mirrortag.ProducerIDShift,
+		ProducerShift: tags.ProducerIDShift,
 	}
 	stop, err := audit.Run()
 	if stop != nil { // A cleaner that overtakes the audit can feign a difference.

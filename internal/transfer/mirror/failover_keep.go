@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/mirror"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/destination"
 	"github.com/kalda/kalda/internal/transfer/source"
 )
@@ -55,7 +55,7 @@ func (c *copier) renewGroups(ctx context.Context, groups []mirror.Group) error {
 			offsets = append(offsets, renewed)
 		}
 	}
-	for _, result := range c.writer.CommitOffsets(ctx, mirrortag.Sealed, offsets) {
+	for _, result := range c.writer.CommitOffsets(ctx, tags.MirrorSealed, offsets) {
 		if result.Err != nil && !errors.Is(result.Err, destination.ErrGroupActive) {
 			failure = cmp.Or(failure, fmt.Errorf("the group %q: %w", result.Group, result.Err))
 		}

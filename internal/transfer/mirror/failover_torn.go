@@ -8,7 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/core/cut"
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/source"
 )
 
@@ -37,7 +37,7 @@ func (s *session) reportTornTransactions(ctx context.Context, topics []*topic) m
 			firstOpen[p.Partition] = p.OpenFrom
 		}
 		if p.OpenFrom >= 0 || p.LastMs >= wholeUntilMs {
-			doubts.Add(p.ID-mirrortag.ProducerIDShift, p.Partition, p.OpenFrom)
+			doubts.Add(p.ID-tags.ProducerIDShift, p.Partition, p.OpenFrom)
 		}
 	}
 	for _, line := range cut.Describe(doubts.Sorted()) {

@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/mirror"
-	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/format/printable"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/destination"
 )
 
@@ -24,7 +24,7 @@ const groupsPerRequest = 250
 // syncGroups copies the offsets that the source's groups have committed so far.
 func (c *copier) syncGroups(ctx context.Context) error {
 	groups, readAt, readErr := c.readGroupsBehindRecords(ctx)
-	commitErr := c.commitGroups(ctx, mirrortag.Mirroring, groups)
+	commitErr := c.commitGroups(ctx, tags.Mirroring, groups)
 	if err := cmp.Or(commitErr, readErr); err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func (c *copier) relevantGroups(groups []mirror.Group) []mirror.Group {
 //
 // The journal's position rises before a commit, and falls after it. So whenever the process dies, an offset
 // above that position is a consumer's.
-func (c *copier) commitGroups(ctx context.Context, state mirrortag.State, groups []mirror.Group) error {
+func (c *copier) commitGroups(ctx context.Context, state tags.MirrorState, groups []mirror.Group) error {
 	if len(groups) == 0 {
 		return nil
 	}
@@ -98,7 +98,7 @@ func (c *copier) commitGroups(ctx context.Context, state mirrortag.State, groups
 				old, exists := current[g.Name][o.Partition]
 				recorded := c.journal.position(g.Name, p)
 				// An offset that was copied long ago could expire before its consumers start.
-				renew := state == mirrortag.Sealed && !old.IsConsumers(max(recorded, o.Offset))
+				renew := state == tags.MirrorSealed && !old.IsConsumers(max(recorded, o.Offset))
 				switch {
 				case !exists || renew || o.Replaces(old, recorded):
 					offset := destination.Offset{Target: p.Target, Group: g.Name, Offset: o.Offset, Metadata: o.Metadata}

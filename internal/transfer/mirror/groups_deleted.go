@@ -11,8 +11,8 @@ import (
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
-	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/printable"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/destination"
 	"github.com/kalda/kalda/internal/transfer/source"
 )
@@ -72,7 +72,7 @@ func (c *copier) recordPositions(
 }
 
 // followDeletions removes the copied positions that the source has deleted. listed are all its groups.
-func (c *copier) followDeletions(ctx context.Context, state mirrortag.State, listed []mirror.Group) error {
+func (c *copier) followDeletions(ctx context.Context, state tags.MirrorState, listed []mirror.Group) error {
 	deleted, err := c.findDeleted(ctx, listed)
 	if err != nil || len(deleted) == 0 {
 		return err
@@ -137,7 +137,7 @@ func (c *copier) spareDeletedTopics(ctx context.Context, deleted positions) erro
 
 // removePositions removes those that are still as they were copied, and then drops all from the journal.
 func (c *copier) removePositions(
-	ctx context.Context, state mirrortag.State, groups []mirror.Group, neverJoined map[string]bool,
+	ctx context.Context, state tags.MirrorState, groups []mirror.Group, neverJoined map[string]bool,
 ) error {
 	current, failure := c.copiedOffsets(ctx, groups)
 	var removals []destination.Offset

@@ -6,7 +6,7 @@ import (
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/mirror"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/source"
 )
 
@@ -26,7 +26,7 @@ func (c *copier) readGroupsBehindRecords(ctx context.Context) ([]mirror.Group, t
 		groups, err := source.GroupsSoFar(ctx, c.from, c.Groups)
 		readAt := time.Now()
 		if err == nil {
-			err = c.followDeletions(ctx, mirrortag.Mirroring, groups)
+			err = c.followDeletions(ctx, tags.Mirroring, groups)
 		}
 		groups = c.relevantGroups(groups)
 		if len(groups) == 0 || c.awaitRecords(ctx, c.awaitMarkers(ctx), givenUp) {

@@ -11,7 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/source"
 )
 
@@ -59,7 +59,7 @@ func (s *session) readOriginals(ctx context.Context, found *survey) map[string]*
 		settings, _ = source.Settings(ctx, s.from, slices.Sorted(maps.Keys(originals)))
 	}
 	for name, original := range originals {
-		original.CopyOf = mirrortag.Parse(settings[name].Get(mirrortag.Key)).Source.TopicID
+		original.CopyOf = tags.ParseMirror(settings[name].Get(tags.MirrorKey)).Source.TopicID
 	}
 	ends, _ := source.Offsets(ctx, s.from, partitions)
 	for p, end := range ends {

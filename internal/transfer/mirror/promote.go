@@ -12,7 +12,7 @@ import (
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/mirror"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/source"
 )
 
@@ -177,14 +177,14 @@ func (c *copier) commitFinalOffsets(ctx context.Context, ends sourceEnds, copies
 		}
 	}
 	err = c.retry(ctx, copyGroups, func() error {
-		if err := c.commitGroups(ctx, mirrortag.Sealed, groups); err != nil {
+		if err := c.commitGroups(ctx, tags.MirrorSealed, groups); err != nil {
 			return err
 		}
 		listed, err := source.GroupsSoFar(ctx, c.from, c.Groups)
 		if err != nil {
 			return err
 		}
-		return c.followDeletions(ctx, mirrortag.Sealed, listed)
+		return c.followDeletions(ctx, tags.MirrorSealed, listed)
 	})
 	if err != nil {
 		return err

@@ -9,7 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/destination"
 )
 
@@ -131,14 +131,14 @@ func (t TopicReport) judged(started time.Time) TopicReport {
 	status.Started = started
 	m := health.Mirror{Status: &status, Age: time.Since(t.Heartbeat)}
 	if t.State == StateSealed {
-		m.Setting.State = mirrortag.Sealed
+		m.Setting.State = tags.MirrorSealed
 	}
 	t.NotCopied = m.NotCopied()
 	return t
 }
 
 func stateOf(m destination.Mirror) string {
-	if m.Setting.State == mirrortag.Sealed {
+	if m.Setting.State == tags.MirrorSealed {
 		return StateSealed
 	}
 	return StateMirroring

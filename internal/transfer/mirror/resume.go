@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/mirror"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/destination"
 	"github.com/kalda/kalda/internal/transfer/source"
 )
@@ -63,7 +63,7 @@ func (c *copier) resume(ctx context.Context) error {
 			p.err = fmt.Errorf("reading the destination: %w", found.Err)
 		case found.OpenTransactions > 0 && c.acceptsCompaction(p):
 			c.halt(mirror.Stopf(mirror.CauseDiffers, "the copy ends inside a transaction whose marker compaction may have removed, so accepting the gap could commit aborted records"), p)
-		case found.State == mirrortag.Mirroring:
+		case found.State == tags.Mirroring:
 			assignments = append(assignments, c.assign(p, found))
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
-	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/printable"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/destination"
 	"github.com/kalda/kalda/internal/transfer/source"
 )
@@ -29,7 +29,7 @@ func (c *copier) syncShareGroups(ctx context.Context) error {
 	for ctx.Err() == nil {
 		groups, err := c.readShareGroups(ctx)
 		if len(groups) == 0 || c.awaitRecords(ctx, c.awaitMarkers(ctx), givenUp) {
-			return cmp.Or(c.setShareGroups(ctx, mirrortag.Mirroring, groups), err)
+			return cmp.Or(c.setShareGroups(ctx, tags.Mirroring, groups), err)
 		}
 	}
 	return ctx.Err()
@@ -47,7 +47,7 @@ func (c *copier) setFinalShareGroups(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		return c.setShareGroups(ctx, mirrortag.Sealed, groups)
+		return c.setShareGroups(ctx, tags.MirrorSealed, groups)
 	})
 }
 
@@ -58,7 +58,7 @@ type sharePlan struct {
 	outcomes map[string]string         // for the operator, by group
 }
 
-func (c *copier) setShareGroups(ctx context.Context, state mirrortag.State, groups []mirror.Group) error {
+func (c *copier) setShareGroups(ctx context.Context, state tags.MirrorState, groups []mirror.Group) error {
 	if len(groups) == 0 {
 		return nil
 	}
@@ -72,7 +72,7 @@ func (c *copier) setShareGroups(ctx context.Context, state mirrortag.State, grou
 		}
 		delete(plan.records, result.Group)
 		// Members that began at the end would never get the waiting records, so this fails a promotion.
-		if errors.Is(result.Err, destination.ErrGroupActive) && state == mirrortag.Mirroring {
+		if errors.Is(result.Err, destination.ErrGroupActive) && state == tags.Mirroring {
 			plan.outcomes[result.Group] = "These share groups have members on the destination, and are not moved"
 			continue
 		}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/kalda/kalda/internal/core/mirror"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/destination"
 	"github.com/kalda/kalda/internal/transfer/source"
 )
@@ -111,7 +111,7 @@ func (c *copier) compare(ctx context.Context, t *transfer) (*mirror.Stop, error)
 		return nil, err
 	}
 	return mirror.CompareBatches(t.Batches, copied, mirror.Comparison{
-		From: max(from, logStart), To: to, ProducerShift: mirrortag.ProducerIDShift,
+		From: max(from, logStart), To: to, ProducerShift: tags.ProducerIDShift,
 		Compacted: mirror.RetentionOf(t.Partition.Topic, t.settings).Compacted,
 	}), nil
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/destination"
 	"github.com/kalda/kalda/internal/transfer/source"
 )
@@ -84,9 +84,9 @@ func (s *session) loadStandby(ctx context.Context) (*standby, error) {
 		t := &topic{Mirror: m, state: stateOf(m), groupsAt: status.Groups}
 		done, promoted := s.journal.promotion(m)
 		switch state := m.Setting.State; {
-		case state == mirrortag.None && promoted:
+		case state == tags.NoMirror && promoted:
 			t.state, t.Setting.Source.Cluster = StatePromoted, done.Cluster
-		case (state == mirrortag.Mirroring || state == mirrortag.Sealed) && !m.Setting.Source.Restore:
+		case (state == tags.Mirroring || state == tags.MirrorSealed) && !m.Setting.Source.Restore:
 			for _, p := range t.loadPartitions(s.journal, m.Partitions) {
 				if p.stop == nil { // An idle partition's checkpoint can be older than the status.
 					p.position.CaughtUpMs = max(p.position.CaughtUpMs, status.CaughtUp.UnixMilli())

@@ -13,7 +13,7 @@ import (
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/mirror"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/destination"
 	"github.com/kalda/kalda/internal/transfer/source"
 )
@@ -76,7 +76,7 @@ func (c *copier) planTopic(s *survey, name string) (request destination.Topic, n
 	found.Name = name
 	facts := mirror.TopicFacts{
 		Cluster: c.cluster, FoundCluster: s.cluster, Source: original, CopyID: found.ID, Setting: found.Setting,
-		SourceSetting: mirrortag.Parse(s.settings[name].Get(mirrortag.Key)),
+		SourceSetting: tags.ParseMirror(s.settings[name].Get(tags.MirrorKey)),
 	}
 	_, facts.Promoted = c.journal.promotion(found)
 	t := c.topics[name]
@@ -119,14 +119,16 @@ func (c *copier) planTopic(s *survey, name string) (request destination.Topic, n
 		}
 		if t.state != StateRefused || time.Since(t.ensuredAt) >= ensureInterval {
 			wasMirror := !c.journal.status(found).Time.IsZero()
-			origin := mirrortag.Source{Cluster: c.cluster, Topic: name, TopicID: original.ID}
+			origin := tags.MirrorSource{Cluster: c.cluster, Topic: name, TopicID: original.ID}
 			return c.requestFor(s, t, origin, wasMirror)
 		}
 	}
 	return request, false
 }
 
-func (c *copier) requestFor(s *survey, t *topic, of mirrortag.Source, exists bool) (destination.Topic, bool) {
+func (c *copier) requestFor(
+	s *survey, t *topic, of tags.MirrorSource, exists bool,
+) (destination.Topic, bool) {
 	settings, ok := s.settings[t.Name]
 	original := s.originals[t.Name]
 	if !ok {
@@ -145,7 +147,7 @@ func (c *copier) applyEnsured(s *survey, requests []destination.Topic, results [
 	for i, request := range requests {
 		result, t, found := results[i], c.topics[request.Name], s.copies[request.Name]
 		found.Name = request.Name
-		isCopy := found.Setting.State == mirrortag.Mirroring
+		isCopy := found.Setting.State == tags.Mirroring
 		if destination.Permanent(result.Err) && !isCopy {
 			message := strings.TrimSuffix(result.Err.Error(), ".")
 			c.refuse(found, &mirror.Stop{Cause: mirror.CauseRefused, Message: message})
@@ -153,7 +155,7 @@ func (c *copier) applyEnsured(s *survey, requests []destination.Topic, results [
 		}
 		if result.Err == nil {
 			found.ID, found.Partitions = result.ID, request.Partitions
-			found.Setting = mirrortag.Setting{State: result.State, Source: request.Source}
+			found.Setting = tags.MirrorSetting{State: result.State, Source: request.Source}
 			t = c.track(found, stateOf(found))
 		}
 		t.err = result.Err

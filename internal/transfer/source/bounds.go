@@ -13,14 +13,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/mirror"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // offsetKind selects what ListOffsets returns.
 type offsetKind struct {
 	timestamp int64
 	isolation int8
-	purgedEnd bool // Also ask for montag.PurgedEnd.
+	purgedEnd bool // Also ask for tags.PurgedEnd.
 }
 
 var (
@@ -85,7 +85,7 @@ func (b broker) listOffsets(ctx context.Context, queries []query, kind offsetKin
 				Partition: q.name.Index, CurrentLeaderEpoch: q.leaderEpoch, Timestamp: kind.timestamp,
 			}
 			if kind.purgedEnd {
-				montag.Set(&asked.UnknownTags, montag.PurgedEnd, nil)
+				tags.Set(&asked.UnknownTags, tags.PurgedEnd, nil)
 			}
 			topic.Partitions = append(topic.Partitions, asked)
 		}
@@ -101,7 +101,7 @@ func (b broker) listOffsets(ctx context.Context, queries []query, kind offsetKin
 		for _, p := range t.Partitions {
 			name := mirror.Partition{Topic: t.Topic, Index: p.Partition}
 			answers[name] = offsetAnswer{p.Offset, p.ErrorCode}
-			if values, _ := montag.Get(&p.UnknownTags, montag.PurgedEnd); len(values) > 0 {
+			if values, _ := tags.Get(&p.UnknownTags, tags.PurgedEnd); len(values) > 0 {
 				purgedEnds[name] = &values[0]
 			}
 		}

@@ -9,15 +9,15 @@ import (
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/query/kafkaquery"
 )
 
 // mirrorView is what a user may see of a topic that a mirror or a restore writes.
 type mirrorView struct {
 	Status   status
-	ReadOnly bool              // false for an ordinary topic that a mirror selects
-	Source   *mirrortag.Source // nil without the permission to read the topic's settings
+	ReadOnly bool               // false for an ordinary topic that a mirror selects
+	Source   *tags.MirrorSource // nil without the permission to read the topic's settings
 
 	// The rest is from the tool's latest status.
 	Reported       bool
@@ -58,7 +58,7 @@ func loadMirrors(ctx context.Context, r *request, topics ...*meta.Topic) map[str
 
 func newMirrorView(r *request, m *health.Mirror) *mirrorView {
 	v := &mirrorView{Status: mirrorBadges[m.State()], Delay: kafkaquery.Unknown}
-	v.ReadOnly = m.Setting.State != mirrortag.None
+	v.ReadOnly = m.Setting.State != tags.NoMirror
 	if v.ReadOnly && r.User.May(acl.DescribeConfigs, acl.Topic, m.Topic) {
 		v.Source = &m.Setting.Source
 	}
@@ -78,5 +78,5 @@ func newMirrorView(r *request, m *health.Mirror) *mirrorView {
 
 // IsMirror reports whether a topic refuses writes because a mirror or a restore owns it.
 func (r *request) IsMirror(topic string) bool {
-	return r.cluster.Image().Mirror(topic).State != mirrortag.None
+	return r.cluster.Image().Mirror(topic).State != tags.NoMirror
 }

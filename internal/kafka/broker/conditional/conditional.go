@@ -13,9 +13,9 @@ import (
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/mirrortag"
 	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/format/schemalog"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/broker/serving"
 	"github.com/kalda/kalda/internal/kafka/partition"
@@ -28,8 +28,8 @@ const retainedBytesPerEntry = 256
 // Matches reports whether a Produce request is a conditional append. Its body then begins with a null
 // transactional id and the special acks.
 func Matches(r *wire.Request) bool {
-	return len(r.Body) >= 3 && binary.BigEndian.Uint16(r.Body[1:]) == mirrortag.Acks && r.Body[0] == 0 &&
-		r.Version >= mirrortag.MinVersion && r.Version <= mirrortag.MaxVersion
+	return len(r.Body) >= 3 && binary.BigEndian.Uint16(r.Body[1:]) == tags.ConditionalAcks && r.Body[0] == 0 &&
+		r.Version >= tags.MinConditionalVersion && r.Version <= tags.MaxConditionalVersion
 }
 
 // reply is the response to a conditional append, which waits for the partitions' commits.
@@ -63,7 +63,7 @@ func Serve(b *serving.State, r *wire.Request) {
 	q.response.Version = r.Version
 	client := b.Authorizer.SessionFor(r)
 	if len(req.Topics) == 0 {
-		mirrortag.SetAccess(&q.response.UnknownTags, q.authorizeMirroring(client))
+		tags.SetMirrorAccess(&q.response.UnknownTags, q.authorizeMirroring(client))
 	}
 	var wakeups partition.Notifications
 	for i := range req.Topics {
@@ -101,9 +101,9 @@ func (q *reply) authorizeMirroring(client authorizer.Session) kerr.Code {
 func (q *reply) appendToTopic(
 	client authorizer.Session, t *kmsg.ProduceRequestTopic, wakeups *partition.Notifications,
 ) {
-	expected := mirrortag.Expected(&t.UnknownTags)
+	expected := tags.GetExpectedMirror(&t.UnknownTags)
 	denied := kerr.InvalidRequest
-	if expected.State != mirrortag.None {
+	if expected.State != tags.NoMirror {
 		denied = q.authorizeMirroring(client)
 	} else if t.Topic == schemalog.Topic {
 		denied = client.AuthorizeForAPI(acl.Topic, t.Topic)
@@ -115,7 +115,7 @@ func (q *reply) appendToTopic(
 		o := &outcome{hosted: hosted.Partition(sent.Partition), answer: &answers[i]}
 		o.answer.Default()
 		o.answer.Partition = sent.Partition
-		switch condition, ok := mirrortag.GetCondition(&sent.UnknownTags); {
+		switch condition, ok := tags.GetCondition(&sent.UnknownTags); {
 		case denied != kerr.None:
 			o.Code = denied
 		case !ok:
@@ -135,7 +135,7 @@ func (q *reply) appendToPartition(o *outcome, a replica.ConditionalAppend, wakeu
 	start := int64(o.hosted.LogStart())
 	o.ConditionalResult = o.hosted.AppendIf(a, wakeups)
 	// A copier that expected another end continues at the one in the reply, so that must be committed too.
-	redirectsCopier := o.Code == kerr.OffsetOutOfRange && a.Expected.State != mirrortag.None
+	redirectsCopier := o.Code == kerr.OffsetOutOfRange && a.Expected.State != tags.NoMirror
 	o.awaitsCommit = o.Code == kerr.None || redirectsCopier
 	if o.Code != kerr.None {
 		return

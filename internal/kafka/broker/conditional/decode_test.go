@@ -10,15 +10,15 @@ import (
 
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/format/batch"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 func request(partitions int) []byte {
 	p := kmsg.ProduceRequestTopicPartition{Partition: 3, Records: []byte("records")}
-	mirrortag.Condition{End: 7}.Set(&p.UnknownTags)
+	tags.Condition{End: 7}.Set(&p.UnknownTags)
 	t := kmsg.ProduceRequestTopic{Topic: "t", Partitions: slices.Repeat([]kmsg.ProduceRequestTopicPartition{p}, partitions)}
-	mirrortag.SetExpected(&t.UnknownTags, mirrortag.Setting{State: mirrortag.Sealed})
-	return (&kmsg.ProduceRequest{Version: 12, Acks: mirrortag.Acks, Topics: []kmsg.ProduceRequestTopic{t}}).AppendTo(nil)
+	tags.SetExpectedMirror(&t.UnknownTags, tags.MirrorSetting{State: tags.MirrorSealed})
+	return (&kmsg.ProduceRequest{Version: 12, Acks: tags.ConditionalAcks, Topics: []kmsg.ProduceRequestTopic{t}}).AppendTo(nil)
 }
 
 func TestDecode(t *testing.T) {
@@ -48,9 +48,9 @@ func FuzzDecode(f *testing.F) {
 			return
 		}
 		for _, t := range req.Topics {
-			mirrortag.Expected(&t.UnknownTags)
+			tags.GetExpectedMirror(&t.UnknownTags)
 			for _, p := range t.Partitions {
-				c, _ := mirrortag.GetCondition(&p.UnknownTags)
+				c, _ := tags.GetCondition(&p.UnknownTags)
 				_ = replica.VerifyCopied(p.Records, batch.Offset(c.End))
 			}
 		}

@@ -40,7 +40,7 @@ type fetch struct {
 	partitions    []fetchPartition
 	forgotten     []replica.PartitionKey
 
-	sentPipelineTag bool // The request has montag.Pipeline.
+	sentPipelineTag bool // The request has tags.Pipeline.
 	pipelined       bool // It is a follower's, has a session, and others may follow before its response.
 	wasParked       bool
 
@@ -85,7 +85,7 @@ type fetchPartition struct {
 	sessionEntry     *replica.SessionPartition // nil without a session
 	authError        kerr.Code                 // kerr.None if the client may read the topic
 	followerDiskFull bool                      // the follower's disk is full
-	continues        bool                      // The request has montag.Continue.
+	continues        bool                      // The request has tags.Continue.
 	// expiredLocally is a count, not a position: how many offsets just below logStart the follower has deleted
 	// through its own retention, rather than because a leader raised the log start.
 	expiredLocally batch.Offset

@@ -8,7 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // A follower may send further fetches before it has the response to the first (ADR 20). Each one's fetch
@@ -45,7 +45,7 @@ func (q *fetch) readPipelined(f *fetchPartition, limit int, minOne bool) {
 	}
 }
 
-// spanOf returns the value of montag.Span for a partition. It must run before selectForReply records the
+// spanOf returns the value of tags.Span for a partition. It must run before selectForReply records the
 // answer in the session.
 func (q *fetch) spanOf(f *fetchPartition) replica.Span {
 	from := q.sentEnd(f)
@@ -56,14 +56,14 @@ func (q *fetch) sendsSpan(f *fetchPartition) bool {
 	return q.pipelined && f.result.code == kerr.None && !f.result.diverging
 }
 
-// appendPipelineTag appends montag.Pipeline to a response. count is the position of the number of tags.
+// appendPipelineTag appends tags.Pipeline to a response. count is the position of the number of tags.
 func (q *fetch) appendPipelineTag(b []byte, count int) []byte {
 	waited := int64(0)
 	if q.wasParked {
 		waited = max(time.Since(q.received).Microseconds(), 1)
 	}
 	b[count]++
-	b = kbin.AppendUvarint(b, montag.Pipeline)
+	b = kbin.AppendUvarint(b, tags.Pipeline)
 	b = append(b, 8) // the size of the value
 	return kbin.AppendInt64(b, waited)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/kafka/broker/serving"
 	"github.com/kalda/kalda/internal/kafka/broker/wirecodec"
 	"github.com/kalda/kalda/internal/kafka/wire"
@@ -300,7 +300,7 @@ func (q *fetch) appendAborted(b []byte, f *fetchPartition) []byte {
 }
 
 // appendPartitionTags appends the partition's tagged fields: DivergingEpoch (tag 0), CurrentLeader (tag 1)
-// and montag.Span. It adds the leader that it names to leaders.
+// and tags.Span. It adds the leader that it names to leaders.
 func (q *fetch) appendPartitionTags(o *wire.ReplyWriter, f *fetchPartition, leaders *[]int32) {
 	if q.version < 12 {
 		return
@@ -333,7 +333,7 @@ func (q *fetch) appendPartitionTags(o *wire.ReplyWriter, f *fetchPartition, lead
 		b = serving.AppendLeaderTag(b, 1, leader, epoch)
 	}
 	if q.sendsSpan(f) {
-		b = kbin.AppendUvarint(b, montag.Span)
+		b = kbin.AppendUvarint(b, tags.Span)
 		b = append(b, replica.SpanBytes)
 		b = f.span.AppendTo(b)
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/kafka/broker/fetchsession"
 	"github.com/kalda/kalda/internal/kafka/broker/serving"
 	"github.com/kalda/kalda/internal/kafka/broker/wirecodec"
@@ -70,7 +70,7 @@ func (q *fetch) decode(body []byte) error {
 		switch {
 		case tag == 1 && v >= 15: // ReplicaState
 			q.replicaID, q.brokerEpoch = t.Int32(), t.Int64()
-		case tag == montag.Pipeline:
+		case tag == tags.Pipeline:
 			q.sentPipelineTag, q.pipelined = true, t.Int8() == 1
 		}
 	})
@@ -112,11 +112,11 @@ func (q *fetch) decodePartition(c *wirecodec.Reader, topic string, id [16]byte) 
 	f.maxBytes = c.Int32()
 	c.ReadTags(func(tag uint64, v *wirecodec.Reader) {
 		switch tag {
-		case montag.NoSpace:
+		case tags.NoSpace:
 			f.followerDiskFull = true
-		case montag.Continue:
+		case tags.Continue:
 			f.continues = true
-		case montag.ExpiredLocally:
+		case tags.ExpiredLocally:
 			f.expiredLocally = max(0, min(batch.Offset(v.Int64()), f.logStart))
 		}
 	})

@@ -9,8 +9,8 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/montag"
 	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/kafka/coordinator/interbroker"
 )
 
@@ -99,7 +99,7 @@ func (b *stateBatch) encodeRead() kmsg.Request {
 			in := input.(*share.Read)
 			p := kmsg.ReadShareGroupStateRequestTopicPartition{Partition: in.Partition, LeaderEpoch: in.LeaderEpoch}
 			if in.Log != nil {
-				montag.Set(&p.UnknownTags, montag.LeaderLog, in.Log.Values())
+				tags.Set(&p.UnknownTags, tags.LeaderLog, in.Log.Values())
 			}
 			t.Partitions = append(t.Partitions, p)
 		}

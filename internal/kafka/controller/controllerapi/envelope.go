@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/montag"
 	"github.com/kalda/kalda/internal/format/principal"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/kafka/controller"
 	"github.com/kalda/kalda/internal/kafka/wire"
 	"github.com/kalda/kalda/internal/peer"
@@ -21,7 +21,7 @@ func Wrap(req kmsg.Request, from controller.Origin) *kmsg.EnvelopeRequest {
 	format := kmsg.NewRequestFormatter(kmsg.FormatterClientID(from.ClientID))
 	env.RequestData = format.AppendRequest(nil, req, 0)[4:]
 	env.RequestPrincipal = from.Principal.Encode()
-	env.UnknownTags.Set(montag.Audited, nil)
+	env.UnknownTags.Set(tags.Audited, nil)
 	switch {
 	case from.Host.To4() != nil:
 		env.ClientHostAddress = from.Host.To4()
@@ -64,7 +64,7 @@ func (s *Server) serveEnvelope(r *wire.Request, env *kmsg.EnvelopeRequest) {
 	}
 	in.from.Listener = r.Conn.Listener
 	record := func(kmsg.Response) {}
-	if !montag.Has(&env.UnknownTags, montag.Audited) {
+	if !tags.Has(&env.UnknownTags, tags.Audited) {
 		record = s.Audit.Begin(in.from, in.req)
 	}
 	s.Handle(in.req, in.from, func(resp kmsg.Response) {

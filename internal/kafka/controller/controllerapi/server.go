@@ -106,7 +106,7 @@ type Server struct {
 
 	// AlterLoggers changes this node's log levels, and returns the error code and message of the answer.
 	AlterLoggers func(resource *kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool) (int16, *string)
-	// AnswerHealth answers the tagged field montag.Health, and reports whether the request has it.
+	// AnswerHealth answers the tagged field tags.Health, and reports whether the request has it.
 	AnswerHealth func(user authorizer.Session, request, response *kmsg.Tags) bool
 }
 

@@ -68,7 +68,7 @@ type follower struct {
 	leaderEpoch int32
 
 	sent                 partition.Position // as the leader's session has it
-	sentExpired          batch.Offset       // the same for montag.ExpiredLocally
+	sentExpired          batch.Offset       // the same for tags.ExpiredLocally
 	stream               replica.FetchStream
 	inSession            bool
 	lagging              bool // Its latest records filled most of Config.PartitionMaxBytes, or more.

@@ -10,7 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // exchange sends a request, and applies responses until the next request is due. Without pipelining, that is
@@ -89,10 +89,10 @@ func (f *fetcher) onResponse(interrupted context.Context) error {
 
 // takeTiming describes f.response. It empties the tag, which decoding the next response would leave in place.
 func (f *fetcher) takeTiming() (t replica.FetchTiming) {
-	if waited, _ := montag.Lookup(&f.response.UnknownTags, montag.Pipeline); len(waited) >= 8 {
+	if waited, _ := tags.Lookup(&f.response.UnknownTags, tags.Pipeline); len(waited) >= 8 {
 		t.Supported = true
 		t.Waited = time.Duration(binary.BigEndian.Uint64(waited)) * time.Microsecond
-		f.response.UnknownTags.Set(montag.Pipeline, nil)
+		f.response.UnknownTags.Set(tags.Pipeline, nil)
 	}
 	for i := range f.response.Topics {
 		for j := range f.response.Topics[i].Partitions {

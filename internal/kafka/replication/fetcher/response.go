@@ -11,7 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/kafka/replication/peerlog"
 	"github.com/kalda/kalda/internal/peer/request"
@@ -48,7 +48,7 @@ func (f *fetcher) applyResponse(request int64, sent time.Time) {
 
 // accept returns the offset that an answer is about, or false if the answer is outdated.
 func (fo *follower) accept(request int64, answer *kmsg.FetchResponseTopicPartition) (batch.Offset, bool) {
-	field, _ := montag.Lookup(&answer.UnknownTags, montag.Span)
+	field, _ := tags.Lookup(&answer.UnknownTags, tags.Span)
 	if span, ok := replica.DecodeSpan(field); ok {
 		return span.From, fo.stream.AcceptSpan(request, span)
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/replica"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
@@ -50,12 +50,12 @@ func (s *session) put(fo *follower, pos partition.Position, maxBytes int32, mayC
 		int32(pos.LastEpoch)
 	if continues {
 		fo.stream.Acknowledge(s.number)
-		p.UnknownTags.Set(montag.Continue, nil)
+		p.UnknownTags.Set(tags.Continue, nil)
 	} else {
 		fo.stream.Start(s.number, pos.LogEnd)
 	}
 	if fo.noSpace {
-		p.UnknownTags.Set(montag.NoSpace, nil)
+		p.UnknownTags.Set(tags.NoSpace, nil)
 	}
 	partition.TagExpiredLocally(&p.UnknownTags, expired)
 	if n := len(s.req.Topics); n == 0 || s.req.Topics[n-1].TopicID != fo.key.topic {
@@ -99,9 +99,9 @@ func (s *session) request(cfg *Config, wait time.Duration) *kmsg.FetchRequest {
 // All requests share these tags, and do not change them.
 var singleFetchTags, pipelinedFetchTags = requestTags(0), requestTags(1)
 
-func requestTags(pipelined byte) (tags kmsg.Tags) {
-	tags.Set(montag.Pipeline, []byte{pipelined})
-	return tags
+func requestTags(pipelined byte) (fields kmsg.Tags) {
+	fields.Set(tags.Pipeline, []byte{pipelined})
+	return fields
 }
 
 // advance begins the next request, after one was sent.

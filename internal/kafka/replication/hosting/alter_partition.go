@@ -11,7 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/kafka/logdirs"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
@@ -98,7 +98,7 @@ func (h *Host) alterPartitionRequest(changes isrChanges) *kmsg.AlterPartitionReq
 				kmsg.AlterPartitionRequestTopicPartitionNewEpochISR{BrokerID: int32(id), BrokerEpoch: c.BrokerEpochs[i]})
 		}
 		if len(c.Successors) > 0 {
-			part.UnknownTags.Set(montag.Successors, meta.EncodeIDs(c.Successors))
+			part.UnknownTags.Set(tags.Successors, meta.EncodeIDs(c.Successors))
 		}
 		i, known := topics[p.ID()]
 		if !known {

@@ -10,7 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/reach"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 const (
@@ -97,12 +97,12 @@ func (h *Host) publishWitnesses(round reach.Round) {
 // the controller finds sound, if one answers that knows the report.
 func (h *Host) reportUnreachable() (sound []int64, understood bool) {
 	req := h.alterPartitionRequest(nil)
-	req.UnknownTags.Set(montag.Unreachable, nil)
+	req.UnknownTags.Set(tags.Unreachable, nil)
 	resp, ok := h.askController(req).(*kmsg.AlterPartitionResponse)
 	if !ok {
 		return nil, false
 	}
-	field, understood := montag.Lookup(&resp.UnknownTags, montag.Unreachable)
+	field, understood := tags.Lookup(&resp.UnknownTags, tags.Unreachable)
 	for _, id := range meta.DecodeIDs(field) {
 		sound = append(sound, int64(id))
 	}

@@ -1,6 +1,9 @@
-// Package montag lists the tagged fields (KIP-482) that Kalda adds to Kafka's protocol and records, and reads
+// Package tags lists the tagged fields (KIP-482) that Kalda adds to Kafka's protocol and records, and reads
 // and writes their values. Apache's nodes ignore them.
-package montag
+//
+// It also defines the topic setting that makes a topic a mirror, which the fields of the conditional append
+// carry. docs/dev/conditional-append.md describes both.
+package tags
 
 import "encoding/binary"
 
@@ -13,15 +16,15 @@ const (
 // MaxValues bounds the length of a list.
 const MaxValues = 1 << 16
 
-// Tags is a message's set of unknown tagged fields.
-type Tags interface {
+// Fields is a message's set of unknown tagged fields.
+type Fields interface {
 	Each(func(tag uint32, value []byte))
 	Len() int
 	Set(tag uint32, value []byte)
 }
 
 // Lookup returns the bytes under a tag. It allocates nothing for a message without tags.
-func Lookup(tags Tags, tag uint32) ([]byte, bool) {
+func Lookup(tags Fields, tag uint32) ([]byte, bool) {
 	if tags.Len() == 0 {
 		return nil, false
 	}
@@ -36,13 +39,13 @@ func Lookup(tags Tags, tag uint32) ([]byte, bool) {
 }
 
 // Has reports whether a tag is present, even if its field is empty.
-func Has(tags Tags, tag uint32) bool {
+func Has(tags Fields, tag uint32) bool {
 	_, found := Lookup(tags, tag)
 	return found
 }
 
 // Set stores a list under a tag, as zigzag varints.
-func Set(tags Tags, tag uint32, values []int64) {
+func Set(tags Fields, tag uint32, values []int64) {
 	var field []byte
 	for _, v := range values {
 		field = binary.AppendVarint(field, v)
@@ -51,7 +54,7 @@ func Set(tags Tags, tag uint32, values []int64) {
 }
 
 // Get returns the list under a tag. A field that is malformed or too long counts as absent.
-func Get(tags Tags, tag uint32) (values []int64, ok bool) {
+func Get(tags Fields, tag uint32) (values []int64, ok bool) {
 	if field, found := Lookup(tags, tag); found {
 		return decode(field)
 	}
@@ -76,12 +79,12 @@ type Tiers struct {
 }
 
 // SetTiers answers RemoteTier.
-func SetTiers(tags Tags, t Tiers) {
+func SetTiers(tags Fields, t Tiers) {
 	Set(tags, RemoteTier, []int64{t.LogStart, t.LocalStart, t.RemoteBytes, t.RemoteSegments})
 }
 
 // GetTiers reads the answer to RemoteTier.
-func GetTiers(tags Tags) (t Tiers, ok bool) {
+func GetTiers(tags Fields) (t Tiers, ok bool) {
 	if values, _ := Get(tags, RemoteTier); len(values) >= 4 {
 		return Tiers{values[0], values[1], values[2], values[3]}, true
 	}

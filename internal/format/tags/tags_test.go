@@ -1,4 +1,4 @@
-package montag
+package tags
 
 import (
 	"slices"

@@ -1,4 +1,4 @@
-package montag
+package tags
 
 // This file is the table of all of Kalda's private tags. They are far above Apache's, which count from 0. A
 // released number never changes. The comment after each number names the messages that carry it, and a test
@@ -78,10 +78,10 @@ const (
 	LeaderLog = 0x4b40 // ReadShareGroupState
 )
 
-// Mirrors and the conditional append. Package mirrortag reads and writes these.
+// Mirrors and the conditional append. conditional_append.go reads and writes these.
 const (
-	// MirrorSetting is in a topic of the request.
-	MirrorSetting = 0x4b30 // Produce, OffsetCommit, CreatePartitions, AlterShareGroupOffsets
+	// ExpectedMirror is in a topic of the request, and holds a MirrorSetting.
+	ExpectedMirror = 0x4b30 // Produce, OffsetCommit, CreatePartitions, AlterShareGroupOffsets
 	// AppendCondition is in a partition of the request.
 	AppendCondition = 0x4b31 // Produce
 	// AppendStatus is in a partition of the response.

@@ -1,4 +1,4 @@
-package montag
+package tags
 
 import "encoding/binary"
 
@@ -11,7 +11,7 @@ type Progress struct {
 }
 
 // SetProgress stores p under CompactionProgress.
-func SetProgress(tags Tags, p Progress) {
+func SetProgress(tags Fields, p Progress) {
 	values := []int64{
 		p.Cleaned, int64(binary.BigEndian.Uint64(p.TopicID[:8])), int64(binary.BigEndian.Uint64(p.TopicID[8:])),
 	}
@@ -22,7 +22,7 @@ func SetProgress(tags Tags, p Progress) {
 }
 
 // GetProgress returns what SetProgress stored. A list that is too short counts as absent.
-func GetProgress(tags Tags) (p Progress, ok bool) {
+func GetProgress(tags Fields) (p Progress, ok bool) {
 	values, _ := Get(tags, CompactionProgress)
 	if len(values) < 3 {
 		return p, false

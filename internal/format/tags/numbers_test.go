@@ -1,4 +1,4 @@
-package montag
+package tags
 
 import (
 	"go/ast"
@@ -13,7 +13,7 @@ import (
 
 // The test reads the source, so that it cannot miss a new tag.
 func TestNoMessageHasATagTwice(t *testing.T) {
-	file, err := parser.ParseFile(token.NewFileSet(), "tags.go", nil, parser.ParseComments)
+	file, err := parser.ParseFile(token.NewFileSet(), "numbers.go", nil, parser.ParseComments)
 	if err != nil {
 		t.Fatal(err)
 	}
