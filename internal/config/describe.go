@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/kalda/kalda/internal/config/setting"
-	"github.com/kalda/kalda/internal/format/redact"
+	"github.com/kalda/kalda/internal/format/printable"
 )
 
 // Entry is one effective value as DescribeConfigs shows it.
@@ -28,7 +28,7 @@ func displayValue(k *Key, value string) *string {
 	if k.Sensitive() || value == Null || value == Required {
 		return nil
 	}
-	value = k.HideSecret(redact.URLs(k.Canonical(value)))
+	value = k.HideSecret(printable.RedactURLs(k.Canonical(value)))
 	return &value
 }
 

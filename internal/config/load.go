@@ -11,7 +11,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/config/setting"
-	"github.com/kalda/kalda/internal/format/redact"
+	"github.com/kalda/kalda/internal/format/printable"
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
@@ -98,7 +98,7 @@ func parse(path, text string, overrides []string) (*Server, Warnings, error) {
 		case !ok && len(kept) == 0:
 			return nil, nil, fmt.Errorf("--override number %d: property=value is expected", i+1)
 		case !ok:
-			return nil, nil, fmt.Errorf("--override %s: property=value is expected", redact.URLs(o))
+			return nil, nil, fmt.Errorf("--override %s: property=value is expected", printable.RedactURLs(o))
 		case len(kept) == 0:
 			continue
 		}
@@ -240,7 +240,7 @@ func (l *loader) locationOf(key string) string {
 }
 
 func (l *loader) warn(key, text string) {
-	l.warnings = append(l.warnings, l.locationOf(key)+redact.URLs(text))
+	l.warnings = append(l.warnings, l.locationOf(key)+printable.RedactURLs(text))
 }
 
 // fail records an error for a key. It adds the key and its value unless the reason has them, and points out a
@@ -250,7 +250,7 @@ func (l *loader) fail(key, reason string) {
 	secret := l.Key(key).Type == Password
 	switch {
 	case set && !secret && !(strings.Contains(reason, v) && strings.Contains(reason, key)):
-		reason = key + "=" + redact.URLs(v) + ": " + reason
+		reason = key + "=" + printable.RedactURLs(v) + ": " + reason
 	case !strings.Contains(reason, key):
 		reason = key + ": " + reason
 	}

@@ -181,7 +181,7 @@ func (s Scope) storedValueApplies(name, value string) bool {
 func (s Scope) Keys() []string { return slices.Sorted(maps.Keys(s.values)) }
 
 // DisplayText returns the text that a key is set to, and whether it is set. The value of a password or an
-// unknown key is hidden. A URL keeps its password, so that values can be compared; see redact.URLs.
+// unknown key is hidden. A URL keeps its password, so that values can be compared; see printable.RedactURLs.
 func (s Scope) DisplayText(key string) (value string, set bool) {
 	value, set = s.values[key]
 	if k := s.Key(key); set && (k == nil || k.Type == Password) {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/config/setting"
-	"github.com/kalda/kalda/internal/format/redact"
+	"github.com/kalda/kalda/internal/format/printable"
 )
 
 // Refusal says why a change of configs is rejected, with the error code and the message for the response.
@@ -49,8 +49,8 @@ func (s *Server) Validate(r Resource, name string, before, after map[string]stri
 	}
 	sort.Strings(changed)
 	for _, key := range changed {
-		if redact.IsRedactedURL(after[key]) { // A tool has written back what DescribeConfigs showed.
-			return &Refusal{invalidConfig, "The value of " + key + " has " + redact.Hidden + " in place of a secret. Give the whole URL."}
+		if printable.IsRedactedURL(after[key]) { // A tool has written back what DescribeConfigs showed.
+			return &Refusal{invalidConfig, "The value of " + key + " has " + printable.Hidden + " in place of a secret. Give the whole URL."}
 		}
 	}
 	switch r {

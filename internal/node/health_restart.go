@@ -13,7 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/sidefile"
-	"github.com/kalda/kalda/internal/format/redact"
+	"github.com/kalda/kalda/internal/format/printable"
 	"github.com/kalda/kalda/internal/kafka/authn"
 	"github.com/kalda/kalda/internal/query/healthquery"
 )
@@ -29,7 +29,7 @@ type restartCheck struct {
 func (n *Node) reportRestart(r *health.Report) {
 	n.vitals.restart.file.Report(n.running, r, n.checkEditedFile)
 	if err := n.vitals.restart.secretsErr.Load(); err != nil && *err != nil {
-		r.RestartProblems = append(r.RestartProblems, redact.URLs((*err).Error()))
+		r.RestartProblems = append(r.RestartProblems, printable.RedactURLs((*err).Error()))
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/health"
-	"github.com/kalda/kalda/internal/format/redact"
+	"github.com/kalda/kalda/internal/format/printable"
 	"github.com/kalda/kalda/internal/format/tiering"
 	"github.com/kalda/kalda/internal/objectstore"
 )
@@ -59,7 +59,7 @@ func (s watchedStore) observe(ctx context.Context, operation string, err error) 
 		for errors.Unwrap(cause) != nil { // The outer errors name the object, and with it the topic.
 			cause = errors.Unwrap(cause)
 		}
-		failure = fmt.Sprintf("%.200s", redact.URLs(cause.Error()))
+		failure = fmt.Sprintf("%.200s", printable.RedactURLs(cause.Error()))
 	}
 	s.vitals.track(func(t *health.Tracker, now time.Time) { t.ObserveStore(now, operation, failure) })
 	return err

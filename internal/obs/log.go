@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kalda/kalda/internal/format/redact"
+	"github.com/kalda/kalda/internal/format/printable"
 )
 
 // Logs writes one line for each record. It uses the layout of Apache Kafka's default log4j pattern, because
@@ -133,7 +133,7 @@ func (h *handler) Handle(ctx context.Context, r slog.Record) error {
 		b = append(b, h.name...)
 		b = append(b, "] "...)
 	}
-	b = appendLine(b, redact.URLs(r.Message))
+	b = appendLine(b, printable.RedactURLs(r.Message))
 	b = append(b, h.attrs...)
 	r.Attrs(func(a slog.Attr) bool {
 		b = appendAttr(b, h.group, a)
@@ -208,7 +208,7 @@ func appendAttr(b []byte, group string, a slog.Attr) []byte {
 	case slog.KindTime:
 		return v.Time().AppendFormat(b, time.RFC3339Nano)
 	}
-	return appendText(b, redact.URLs(v.String()))
+	return appendText(b, printable.RedactURLs(v.String()))
 }
 
 // appendLine keeps a message on one line: text from the outside must not forge lines of the log.

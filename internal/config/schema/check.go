@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/format/layout"
-	"github.com/kalda/kalda/internal/format/redact"
+	"github.com/kalda/kalda/internal/format/printable"
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
@@ -39,7 +39,7 @@ func invalidValueError(k *Key, value, reason string) error {
 		value = Hidden
 	}
 	return fmt.Errorf("Invalid value %s for configuration %s: %s",
-		k.HideSecret(redact.URLs(value)), k.Name, HideSecret(redact.URLs(reason)))
+		k.HideSecret(printable.RedactURLs(value)), k.Name, HideSecret(printable.RedactURLs(reason)))
 }
 
 // Check returns an error if a value does not have the key's type or is not among its valid values.

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kalda/kalda/internal/format/redact"
+	"github.com/kalda/kalda/internal/format/printable"
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
 // Hidden replaces a secret in a value or a message.
-const Hidden = redact.Hidden
+const Hidden = printable.Hidden
 
 // secretForms matches the start of a text that is a secret, whichever key it is set under.
 var secretForms = lazyRegexp(strings.Join([]string{
@@ -51,7 +51,7 @@ func HideSecret(text string) string {
 
 // HideSecret hides the recognizable secrets in a value of this key. It leaves the value of a password key
 // alone, because that is never shown. The password in a URL is kept only under a key that ends in ".url",
-// where it is used. Whoever shows a value also calls redact.URLs.
+// where it is used. Whoever shows a value also calls printable.RedactURLs.
 func (k *Key) HideSecret(value string) string {
 	if k.Type == Password {
 		return value

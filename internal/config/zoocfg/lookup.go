@@ -7,7 +7,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/config/zksetting"
-	"github.com/kalda/kalda/internal/format/redact"
+	"github.com/kalda/kalda/internal/format/printable"
 )
 
 // tables lists the key tables of zoo.cfg, in the order of the documentation.
@@ -208,7 +208,7 @@ func (z *Config) Settings() []Setting {
 	out := make([]Setting, 0, len(z.values))
 	for name, value := range z.values {
 		if isPublic(name) {
-			out = append(out, Setting{name, redact.URLs(value)})
+			out = append(out, Setting{name, printable.RedactURLs(value)})
 		}
 	}
 	slices.SortFunc(out, func(a, b Setting) int { return strings.Compare(a.Name, b.Name) })

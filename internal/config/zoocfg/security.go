@@ -6,7 +6,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/config/zksetting"
-	"github.com/kalda/kalda/internal/format/redact"
+	"github.com/kalda/kalda/internal/format/printable"
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
@@ -148,7 +148,7 @@ func Redact(file []byte) string {
 	var b strings.Builder
 	hiding, replacements := false, hiddenEntries(file)
 	for i, line := range slices.Collect(strings.Lines(text)) {
-		line = redact.URLs(line)
+		line = printable.RedactURLs(line)
 		start, secret := schema.CutAfterSecretName(line)
 		replacement, hidden := replacements[i+1]
 		switch {
@@ -179,7 +179,7 @@ func hiddenEntries(file []byte) map[int]string {
 	}
 	for _, p := range kept {
 		shown[p.Line] = p.Key + "="
-		if isPublic(p.Key) && redact.URLs(p.Value) == written[p.Line] {
+		if isPublic(p.Key) && printable.RedactURLs(p.Value) == written[p.Line] {
 			delete(shown, p.Line)
 		}
 	}

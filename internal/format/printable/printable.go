@@ -1,5 +1,8 @@
-// Package printable prepares texts that clients chose for a terminal or a log. A group's name may hold any
-// bytes, so it could forge a line of a report, or send commands to the terminal.
+// Package printable prepares texts for a terminal, a log or a page.
+//
+// Name and Line escape what clients chose. A group's name may hold any bytes, so it could forge a line of a
+// report, or send commands to the terminal. RedactURLs hides the credentials inside URLs, for every place
+// that shows a setting or a message.
 package printable
 
 import (

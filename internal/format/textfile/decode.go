@@ -13,7 +13,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
-	"github.com/kalda/kalda/internal/format/redact"
+	"github.com/kalda/kalda/internal/format/printable"
 )
 
 // Error is a fault at a place in a file. The parsers leave Path empty; see InFile.
@@ -25,7 +25,7 @@ type Error struct {
 
 // Error returns "path:line: reason", without the parts that are unknown.
 func (e *Error) Error() string {
-	reason := redact.URLs(e.Reason) // It may quote a value.
+	reason := printable.RedactURLs(e.Reason) // It may quote a value.
 	switch {
 	case e.Path == "" && e.Line == 0:
 		return reason

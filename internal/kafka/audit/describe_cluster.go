@@ -9,7 +9,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/format/redact"
+	"github.com/kalda/kalda/internal/format/printable"
 )
 
 const defaultEntity = "<default>"
@@ -48,7 +48,7 @@ func valueText(kind kmsg.ConfigResourceType, name string, value *string) string 
 	case kind == kmsg.ConfigResourceTypeBrokerLogger && slices.Contains(logLevels, *value):
 		return *value
 	}
-	return redact.Hidden
+	return printable.Hidden
 }
 
 var logLevels = []string{"TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL", "OFF"}

@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kalda/kalda/internal/format/redact"
+	"github.com/kalda/kalda/internal/format/printable"
 	"github.com/kalda/kalda/internal/obs"
 )
 
@@ -101,7 +101,7 @@ func (e Entry) fields() []any {
 }
 
 // clip hides passwords first, because a URL that is cut short may no longer be recognized.
-func clip(text string) string { return obs.Clip(redact.URLs(text)) }
+func clip(text string) string { return obs.Clip(printable.RedactURLs(text)) }
 
 // admit applies maxPerMinute.
 func (t *Trail) admit(result Result) (suppressed int, admitted bool) {

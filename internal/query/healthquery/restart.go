@@ -7,7 +7,7 @@ import (
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/health"
-	"github.com/kalda/kalda/internal/format/redact"
+	"github.com/kalda/kalda/internal/format/printable"
 )
 
 const (
@@ -36,6 +36,6 @@ func (c *RestartCheck) Report(running context.Context, r *health.Report, check f
 		clock.Sleep(done, restartCheckWait)
 	}
 	if err := c.result.Load(); err != nil && *err != nil {
-		r.RestartProblems = append(r.RestartProblems, redact.URLs((*err).Error()))
+		r.RestartProblems = append(r.RestartProblems, printable.RedactURLs((*err).Error()))
 	}
 }

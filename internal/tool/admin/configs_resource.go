@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/format/nullable"
-	"github.com/kalda/kalda/internal/format/redact"
+	"github.com/kalda/kalda/internal/format/printable"
 	"github.com/kalda/kalda/internal/tool/java"
 	"github.com/kalda/kalda/internal/tool/kclient"
 )
@@ -291,7 +291,7 @@ func isSetOnEntity(e entity, c *kmsg.DescribeConfigsResponseResourceConfig) bool
 }
 
 // shownValue hides the passwords in URLs, which Apache's brokers send.
-func shownValue(value *string) string { return redact.URLs(nullable.ValueOr(value, "null")) }
+func shownValue(value *string) string { return printable.RedactURLs(nullable.ValueOr(value, "null")) }
 
 func configLine(c *kmsg.DescribeConfigsResponseResourceConfig) string {
 	var synonyms []string

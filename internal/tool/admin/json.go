@@ -14,7 +14,7 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/principal"
-	"github.com/kalda/kalda/internal/format/redact"
+	"github.com/kalda/kalda/internal/format/printable"
 	"github.com/kalda/kalda/internal/format/znode"
 	"github.com/kalda/kalda/internal/tool/cli"
 )
@@ -116,7 +116,7 @@ func znodeEntityJSON(e znode.Entity) cli.Object {
 func znodeConfigJSON(config map[string]string) cli.Object {
 	values := cli.Object{}
 	for key, value := range config {
-		values[key] = redact.URLs(value)
+		values[key] = printable.RedactURLs(value)
 	}
 	return values
 }

@@ -11,8 +11,8 @@ import (
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/printable"
 	"github.com/kalda/kalda/internal/format/record"
-	"github.com/kalda/kalda/internal/format/redact"
 	"github.com/kalda/kalda/internal/format/znode"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/opt"
@@ -128,7 +128,7 @@ func (c zkConfigs) describe(ctx context.Context) error {
 			return err
 		}
 		if len(values) > 0 || !allUsers {
-			fmt.Fprintf(c.Out, "Configs for %s are %s\n", formatEntity(e), redact.URLs(values))
+			fmt.Fprintf(c.Out, "Configs for %s are %s\n", formatEntity(e), printable.RedactURLs(values))
 		}
 	}
 	return nil

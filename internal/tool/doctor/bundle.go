@@ -18,7 +18,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/health"
-	"github.com/kalda/kalda/internal/format/redact"
+	"github.com/kalda/kalda/internal/format/printable"
 	"github.com/kalda/kalda/internal/query/healthquery"
 	"github.com/kalda/kalda/internal/query/zkquery"
 	"github.com/kalda/kalda/internal/tool/cli"
@@ -42,7 +42,7 @@ func (r *Report) attach(name, text string, err error) {
 		r.attachments = append(r.attachments, attachment{name, text})
 	}
 	if err != nil {
-		r.missing = append(r.missing, redact.URLs(fmt.Sprintf("%s: %v", name, err)))
+		r.missing = append(r.missing, printable.RedactURLs(fmt.Sprintf("%s: %v", name, err)))
 	}
 }
 
@@ -110,7 +110,7 @@ func writeSetting(w io.Writer, name string, value *string) {
 	if value == nil {
 		fmt.Fprintf(w, "# %s is hidden or not set\n", name)
 	} else {
-		fmt.Fprintf(w, "%s=%s\n", name, redact.URLs(*value))
+		fmt.Fprintf(w, "%s=%s\n", name, printable.RedactURLs(*value))
 	}
 }
 

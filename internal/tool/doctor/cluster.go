@@ -15,7 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/format/redact"
+	"github.com/kalda/kalda/internal/format/printable"
 	"github.com/kalda/kalda/internal/query/healthquery"
 )
 
@@ -182,7 +182,7 @@ func (x *examination) checkDynamicOverrides(settings []healthquery.Setting) {
 		if c.IsSensitive || c.Value == nil || !set || !canBeOverridden {
 			continue
 		}
-		liveValue, fileValue := redact.URLs(*c.Value), redact.URLs(strings.TrimSpace(fileValue))
+		liveValue, fileValue := printable.RedactURLs(*c.Value), printable.RedactURLs(strings.TrimSpace(fileValue))
 		if fileValue != liveValue && c.Source != kmsg.ConfigSourceStaticBrokerConfig {
 			x.addFinding(Info, "config", x.keyLocation(c.Name),
 				fmt.Sprintf("the running node uses the dynamic setting %s=%s, which overrides the file's value %s",

@@ -18,7 +18,7 @@ import (
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/format/redact"
+	"github.com/kalda/kalda/internal/format/printable"
 	"github.com/kalda/kalda/internal/kafka/authn"
 	"github.com/kalda/kalda/internal/security/certs"
 	"github.com/kalda/kalda/internal/transport"
@@ -143,7 +143,8 @@ func (x *examination) addFinding(s Severity, check, where, what, advice string) 
 func newFinding(s Severity, check, where, what, advice string) Finding {
 	return Finding{
 		Name: check, Severity: s, Check: check,
-		Problem: redact.URLs(what), Where: redact.URLs(where), Advice: redact.URLs(advice),
+		Problem: printable.RedactURLs(what), Where: printable.RedactURLs(where),
+		Advice: printable.RedactURLs(advice),
 	}
 }
 
@@ -166,7 +167,7 @@ func (x *examination) addWithSymptoms(findings []health.Finding, topics []health
 
 func (x *examination) fromHealth(h health.Finding) Finding {
 	f := newFinding(h.Severity, h.Category, h.Where, h.Cause, h.Next)
-	f.Name, f.Effect, f.Runbook = string(h.Name), redact.URLs(h.Effect), h.Name.Runbook()
+	f.Name, f.Effect, f.Runbook = string(h.Name), printable.RedactURLs(h.Effect), h.Name.Runbook()
 	if h.Advisory && !x.options.Strict {
 		f.Severity = Info
 	}
@@ -208,7 +209,7 @@ func problemAt(check, place string) findingMatcher {
 // recordCheck adds a line to Checked. The line counts as passed if failsWith matches none of the findings.
 // That is decided at the end of Run, because later checks can find a problem with the same file or setting.
 func (x *examination) recordCheck(line string, failsWith findingMatcher) {
-	x.Checked, x.failMatchers = append(x.Checked, redact.URLs(line)), append(x.failMatchers, failsWith)
+	x.Checked, x.failMatchers = append(x.Checked, printable.RedactURLs(line)), append(x.failMatchers, failsWith)
 }
 
 func newExamination(o *Options) *examination {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/clock"
-	"github.com/kalda/kalda/internal/format/redact"
+	"github.com/kalda/kalda/internal/format/printable"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/opt"
 )
@@ -33,7 +33,7 @@ func configError(format string, args ...any) error {
 
 func (k configKey) validate(value string) error {
 	if problem := k.check(value); problem != "" {
-		return configError("Invalid value %s for configuration %s: %s", redact.URLs(value), k.name, redact.URLs(problem))
+		return configError("Invalid value %s for configuration %s: %s", printable.RedactURLs(value), k.name, printable.RedactURLs(problem))
 	}
 	return nil
 }
@@ -198,7 +198,7 @@ func loadSettings(env *cli.Env, kind Kind, given Props) (*settings, error) {
 	if env.Getenv("KALDA_PRINT_CLIENT_SETTINGS") != "" {
 		for _, k := range keysOf(kind) {
 			if v := s.values[k.name]; v != k.defaultValue {
-				fmt.Fprintf(env.Err, "INFO %s %s=%s\n", kind, k.name, redact.URLs(v))
+				fmt.Fprintf(env.Err, "INFO %s %s=%s\n", kind, k.name, printable.RedactURLs(v))
 			}
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/disk/vfs"
-	"github.com/kalda/kalda/internal/format/redact"
+	"github.com/kalda/kalda/internal/format/printable"
 	"github.com/kalda/kalda/internal/format/znode"
 	"github.com/kalda/kalda/internal/security/jaas"
 	"github.com/kalda/kalda/internal/tool/kafkazk"
@@ -121,7 +121,7 @@ func formatList(prefix string, lines []string) string {
 	})
 	var b strings.Builder
 	for _, line := range lines[:min(len(lines), maxListed)] {
-		b.WriteString(prefix + redact.URLs(line) + "\n")
+		b.WriteString(prefix + printable.RedactURLs(line) + "\n")
 	}
 	if len(lines) > maxListed {
 		fmt.Fprintf(&b, "%sand %d more\n", prefix, len(lines)-maxListed)

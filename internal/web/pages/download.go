@@ -45,7 +45,7 @@ func download(ctx context.Context, r *request) (any, error) {
 		return w.writeRecord(p, rec, key, value) == nil
 	})
 	if warning := s.undecodedWarning(); warning != nil {
-		_ = json.NewEncoder(w).Encode(map[string]string{"warning": printable(warning.Error())})
+		_ = json.NewEncoder(w).Encode(map[string]string{"warning": displayName(warning.Error())})
 	}
 	if err = errors.Join(err, scan.Err()); scan.Limited {
 		limits := fmt.Errorf("the download stopped at its size limit of %s or its time limit of %s", formatBytes(s.MaxBytes), formatAge(scanTimeout))
@@ -55,7 +55,7 @@ func download(ctx context.Context, r *request) (any, error) {
 		_ = json.NewEncoder(w).Encode(struct { // Flush reports a failure.
 			Incomplete string `json:"incomplete"`
 			Continue   string `json:"continue"`
-		}{printable(oneLine(err)), s.link(r, "download", "after", s.advance(s.after, scan.Ranges, startOf))})
+		}{displayName(oneLine(err)), s.link(r, "download", "after", s.advance(s.after, scan.Ranges, startOf))})
 	}
 	if w.Flush() != nil {
 		panic(http.ErrAbortHandler) // The client must not take a partial file for a whole one.
@@ -114,7 +114,7 @@ func (w lineWriter) writeDecoding(name string, p *part) {
 	switch {
 	case p.err != nil:
 		w.put(",")
-		w.writeField(name+"_error", []byte(printable(p.err.Error())))
+		w.writeField(name+"_error", []byte(displayName(p.err.Error())))
 	case p.schema.Type != "":
 		w.put(",")
 		w.writeField(name+"_schema", []byte(p.schema.String()))

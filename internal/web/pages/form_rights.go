@@ -200,7 +200,7 @@ func changeRights(ctx context.Context, r *request) (o actions.Outcome, err error
 func stillAllowed(remaining, removed []rights.ACL) string {
 	for _, a := range removed {
 		if covering := rights.Covering(remaining, a); len(covering) > 0 {
-			return fmt.Sprintf(" The user may still %s, because of the ACL %q.", printable(a.String()), printable(covering[0].String()))
+			return fmt.Sprintf(" The user may still %s, because of the ACL %q.", displayName(a.String()), displayName(covering[0].String()))
 		}
 	}
 	return ""

@@ -30,7 +30,7 @@ const (
 
 func templateFuncs() template.FuncMap {
 	return template.FuncMap{
-		"text": printable, "number": formatNumber, "bytes": formatBytes, "age": formatAge, "time": formatTime,
+		"text": displayName, "number": formatNumber, "bytes": formatBytes, "age": formatAge, "time": formatTime,
 		"count":    func(n int) string { return formatNumber(int64(n)) },
 		"zxid":     func(z jute.Zxid) string { return fmt.Sprintf("%#x", uint64(z)) },
 		"instant":  func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339Nano) },
@@ -55,11 +55,11 @@ func sentence(s string) string {
 	return escapeInvisible(string(unicode.ToUpper(first))+strings.TrimSuffix(s[size:], ".")+".", "")
 }
 
-// message is printable for the text of an error, which may be longer than a name.
+// message is displayName for the text of an error, which may be longer than a name.
 func message(s string) string { return escapeInvisible(cutAtRune(s, 4*maxPreview), "") }
 
-// printable shortens a name, and spells out what a browser would hide or let reorder the text around it.
-func printable(s string) string {
+// displayName shortens a name, and spells out what a browser would hide or let reorder the text around it.
+func displayName(s string) string {
 	if len(s) > maxName {
 		return escapeInvisible(cutAtRune(s, maxName), "") + "…"
 	}

@@ -15,7 +15,7 @@ func TestFormats(t *testing.T) {
 		{formatAge(0), "0 s"},
 		{formatAge(130 * time.Second), "2 min 10 s"},
 		{formatAge(49 * time.Hour), "2 d 1 h"},
-		{printable("é\u202e\x00\xff"), `é\u202e\x00\xff`},
+		{displayName("é\u202e\x00\xff"), `é\u202e\x00\xff`},
 		{preview([]byte("aéé"), 4).Text, "aé"},
 		{preview([]byte("a\x00"), maxPreview).Text, "61 00"},
 		{preview([]byte("\x00\x07{\"a\":1}"), maxPreview).Text, `\x00\a{"a":1}`},
@@ -69,7 +69,7 @@ func FuzzPreview(f *testing.F) {
 	f.Add([]byte("a\u202e\x1b\xff"))
 	f.Add([]byte(strings.Repeat("\x7f€", 999)))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		for _, text := range []string{preview(data, maxPreview).Text, printable(string(data))} {
+		for _, text := range []string{preview(data, maxPreview).Text, displayName(string(data))} {
 			if len(text) > 4*maxPreview || !utf8.ValidString(text) || strings.ContainsAny(text, "\x00\x1b\x7f\u202e") {
 				t.Errorf("%q", text)
 			}

@@ -2,9 +2,9 @@
 // ACLs, and an html/template that shows it. The only scripts are those in static, and nothing is loaded from
 // elsewhere. A GET changes nothing; forms.go passes submitted forms to package actions.
 //
-// Whatever a client of the cluster wrote passes through printable or preview, which bound its length and make
-// control characters visible, and then through the templates' escaping. A download has the whole
-// text, as JSON strings.
+// Whatever a client of the cluster wrote passes through displayName or preview, which bound its length and
+// make control characters visible, and then through the templates' escaping. A download has the whole text,
+// as JSON strings.
 package pages
 
 import (

@@ -61,7 +61,7 @@ func (p *part) preview(limit int) value {
 	v := preview(p.data, limit)
 	v.Schema = p.schema
 	if p.err != nil {
-		v.Problem = printable(p.err.Error())
+		v.Problem = displayName(p.err.Error())
 	}
 	return v
 }

@@ -254,7 +254,7 @@ func (v *recordView) row(ctx context.Context, p kafkaquery.Partition, atLength b
 			headerLimit = max(maxPreview, min(len(h.Value), maxValue, room))
 			room -= min(len(h.Value), headerLimit)
 		}
-		row.Headers = append(row.Headers, headerRow{printable(h.Key), preview(h.Value, headerLimit)})
+		row.Headers = append(row.Headers, headerRow{displayName(h.Key), preview(h.Value, headerLimit)})
 	}
 	return row
 }

@@ -138,7 +138,8 @@ func schemaPage(ctx context.Context, r *request) (_ any, err error) {
 // referenceLines lets a comparison show a version that differs only in what it refers to.
 func referenceLines(s client.Schema) (lines []string) {
 	for _, to := range s.References {
-		lines = append(lines, printable(fmt.Sprintf("// %s is version %d of %s", to.Name, to.Version, to.Subject)))
+		comment := fmt.Sprintf("// %s is version %d of %s", to.Name, to.Version, to.Subject)
+		lines = append(lines, displayName(comment))
 	}
 	return lines
 }

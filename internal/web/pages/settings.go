@@ -9,7 +9,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/format/redact"
+	"github.com/kalda/kalda/internal/format/printable"
 	"github.com/kalda/kalda/internal/query/kafkaquery"
 )
 
@@ -43,7 +43,7 @@ func settingRows(settings []kafkaquery.Setting) (rows []settingRow) {
 	for _, s := range settings {
 		row := settingRow{Name: s.Name, Value: value{Null: true}, Sensitive: s.IsSensitive, source: s.Source}
 		if s.Value != nil && !s.IsSensitive {
-			row.Value = preview(append([]byte{}, redact.URLs(*s.Value)...), maxValue) // Apache hides none.
+			row.Value = preview(append([]byte{}, printable.RedactURLs(*s.Value)...), maxValue) // Apache hides none.
 		}
 		rows = append(rows, row)
 	}

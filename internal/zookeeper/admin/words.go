@@ -12,7 +12,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/format/jute"
-	"github.com/kalda/kalda/internal/format/redact"
+	"github.com/kalda/kalda/internal/format/printable"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/version"
 )
@@ -291,9 +291,9 @@ func (a *Admin) configuration(role *Role) []confEntry {
 	return []confEntry{
 		{"clientPort", "client_port", stats.ClientPort},
 		{"secureClientPort", "", stats.SecurePort},
-		{"dataDir", "data_dir", redact.URLs(z.DataDir) + "/version-2"},
+		{"dataDir", "data_dir", printable.RedactURLs(z.DataDir) + "/version-2"},
 		{"dataDirSize", "", data},
-		{"dataLogDir", "data_log_dir", redact.URLs(z.DataLogDir) + "/version-2"},
+		{"dataLogDir", "data_log_dir", printable.RedactURLs(z.DataLogDir) + "/version-2"},
 		{"dataLogSize", "", logs},
 		{"tickTime", "tick_time", z.TickTime},
 		{"maxClientCnxns", "max_client_cnxns", z.Int(zksetting.MaxClientCnxns)},

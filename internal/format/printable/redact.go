@@ -1,5 +1,4 @@
-// Package redact hides the credentials inside URLs, for every place that shows a setting or a message.
-package redact
+package printable
 
 import (
 	"regexp"
@@ -30,10 +29,10 @@ var (
 	secretParameter = lazyRegexp(`(?i)([?&;][\w.-]*(` + secretNames + `)=)[^&\s"]+`)
 )
 
-// URLs returns a text in which Hidden replaces the user and password of each URL that has a password, and the
-// values of parameters such as client_secret. The URLs need not be valid. One ends at white space, unless the
-// text begins with it, as the value of a setting does.
-func URLs(text string) string {
+// RedactURLs returns a text in which Hidden replaces the user and password of each URL that has a password,
+// and the values of parameters such as client_secret. The URLs need not be valid. One ends at white space,
+// unless the text begins with it, as the value of a setting does.
+func RedactURLs(text string) string {
 	if !strings.Contains(text, afterScheme) {
 		return text
 	}
@@ -53,7 +52,7 @@ func URLs(text string) string {
 	return strings.Join(parts, afterScheme)
 }
 
-// IsRedactedURL reports whether a value looks like one that URLs has changed.
+// IsRedactedURL reports whether a value looks like one that RedactURLs has changed.
 func IsRedactedURL(value string) bool {
 	_, url, _ := strings.Cut(value, afterScheme)
 	return strings.Contains(url, Hidden)

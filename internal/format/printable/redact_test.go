@@ -1,11 +1,11 @@
-package redact
+package printable
 
 import (
 	"cmp"
 	"testing"
 )
 
-func TestURLs(t *testing.T) {
+func TestRedactURLs(t *testing.T) {
 	for text, want := range map[string]string{
 		"s3://id:pw@b/p":                         "s3://[hidden]@b/p",
 		"s3://id:12/a+b@b":                       "s3://[hidden]@b",
@@ -24,8 +24,8 @@ func TestURLs(t *testing.T) {
 		"1@C://a:1,2@C://[::1]:1,3@C://c:1":      "",
 		"PLAINTEXT://:9092, SSL://h:9093":        "",
 	} {
-		got := URLs(text)
-		if got != cmp.Or(want, text) || URLs(got) != got || IsRedactedURL(got) != (want != "") {
+		got := RedactURLs(text)
+		if got != cmp.Or(want, text) || RedactURLs(got) != got || IsRedactedURL(got) != (want != "") {
 			t.Errorf("%s became %s", text, got)
 		}
 	}
