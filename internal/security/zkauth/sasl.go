@@ -2,7 +2,7 @@
 // JAAS section selects, and how its ssl.* properties describe TLS.
 //
 // ZooKeeper does not negotiate a mechanism. A section with Krb5LoginModule means GSSAPI, and one with
-// passwords means DIGEST-MD5.
+// passwords means DIGEST-MD5, which this package implements.
 package zkauth
 
 import (
@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kalda/kalda/internal/security/digestmd5"
 	"github.com/kalda/kalda/internal/security/jaas"
 	"github.com/kalda/kalda/internal/security/jvmsecurity"
 	"github.com/kalda/kalda/internal/security/kerberos"
@@ -22,13 +21,13 @@ import (
 const DigestLoginModule = "org.apache.zookeeper.server.auth.DigestLoginModule"
 
 // ClientService returns the DIGEST-MD5 name of the client port.
-func ClientService() digestmd5.Service {
-	return digestmd5.Service{Protocol: "zookeeper", Server: "zk-sasl-md5"}
+func ClientService() Service {
+	return Service{Protocol: "zookeeper", Server: "zk-sasl-md5"}
 }
 
 // QuorumService returns the DIGEST-MD5 name of the quorum and election ports.
-func QuorumService() digestmd5.Service {
-	return digestmd5.Service{Protocol: "zookeeper-quorum", Server: "zk-quorum-sasl-md5"}
+func QuorumService() Service {
+	return Service{Protocol: "zookeeper-quorum", Server: "zk-quorum-sasl-md5"}
 }
 
 // Exchange is one side of a SASL authentication. A client's first token is nil. A token that is returned
@@ -99,11 +98,11 @@ func NewServer(section []jaas.Module, properties map[string]string) (*Server, er
 }
 
 // Start begins an exchange.
-func (s *Server) Start(service digestmd5.Service) ServerExchange {
+func (s *Server) Start(service Service) ServerExchange {
 	if s.Kerberos != nil {
 		return s.Kerberos.Start()
 	}
-	return digestmd5.NewServer(service, s.Passwords)
+	return newDigestServer(service, s.Passwords)
 }
 
 // Client holds the credentials with which a client or a learner logs in.
@@ -135,9 +134,9 @@ func NewClient(section []jaas.Module, properties map[string]string) (*Client, er
 
 // Start begins an exchange. principal names the server and is called only for Kerberos, since it may have
 // to ask DNS. Its realm defaults to the client's.
-func (c *Client) Start(service digestmd5.Service, principal func() kerberos.Name) Exchange {
+func (c *Client) Start(service Service, principal func() kerberos.Name) Exchange {
 	if c.kerberos == nil {
-		return digestmd5.NewClient(service, c.user, c.password)
+		return newDigestClient(service, c.user, c.password)
 	}
 	server := principal()
 	realm := cmp.Or(server.Realm, kerberos.ParseName(c.module.Options["principal"]).Realm)

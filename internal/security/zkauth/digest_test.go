@@ -1,4 +1,4 @@
-package digestmd5
+package zkauth
 
 import (
 	"strings"
@@ -11,11 +11,11 @@ const rfcResponse = `charset=utf-8,username="chris",realm="elwood.innosoft.com",
 
 var rfcService = Service{"imap", "elwood.innosoft.com"}
 
-func rfcServer() *Server {
-	return &Server{service: rfcService, passwords: map[string]string{"chris": "secret"}, nonce: "OA6MG9tEQGm2hh", steps: 1}
+func rfcServer() *digestServer {
+	return &digestServer{service: rfcService, passwords: map[string]string{"chris": "secret"}, nonce: "OA6MG9tEQGm2hh", steps: 1}
 }
 
-func TestServer(t *testing.T) {
+func TestDigestServer(t *testing.T) {
 	s := rfcServer()
 	proof, done, err := s.Step([]byte(rfcResponse))
 	if string(proof) != "rspauth=ea40f60335c427b5527b84dbabcdfffd" || !done || s.Principal() != "chris" {
@@ -35,12 +35,12 @@ func TestServer(t *testing.T) {
 	}
 }
 
-func TestClient(t *testing.T) {
+func TestDigestClient(t *testing.T) {
 	for _, c := range []struct {
 		user, password, garble string
 		want                   bool
 	}{{`a"\,é`, "pä", "", true}, {`a"\,é`, "pä", "0", false}, {`a"\,é`, "x", "", false}, {"unknown", "", "", false}} {
-		server, client := NewServer(rfcService, map[string]string{`a"\,é`: "pä"}), NewClient(rfcService, c.user, c.password)
+		server, client := newDigestServer(rfcService, map[string]string{`a"\,é`: "pä"}), newDigestClient(rfcService, c.user, c.password)
 		var token []byte
 		for range 2 {
 			token, _, _ = client.Step(token)
@@ -52,7 +52,7 @@ func TestClient(t *testing.T) {
 	}
 }
 
-func FuzzServer(f *testing.F) {
+func FuzzDigestServer(f *testing.F) {
 	f.Add(rfcResponse)
 	f.Add(`a="\`)
 	f.Fuzz(func(t *testing.T, token string) {

@@ -1,6 +1,4 @@
-// Package digestmd5 implements the SASL mechanism DIGEST-MD5 (RFC 2831) with qop=auth. The mechanism is
-// obsolete, but it is the only one for passwords that ZooKeeper has.
-package digestmd5
+package zkauth
 
 import (
 	"cmp"
@@ -12,18 +10,21 @@ import (
 	"strings"
 )
 
+// This file implements the SASL mechanism DIGEST-MD5 (RFC 2831) with qop=auth. The mechanism is obsolete,
+// but it is the only one for passwords that ZooKeeper has.
+
 // firstUse is the nonce count. Every exchange has a fresh nonce.
 const firstUse = "00000001"
 
 var errExchangeOver = errors.New("unexpected token after the end of the DIGEST-MD5 exchange")
 
-// Service identifies what is logged in to. Both sides must agree on it.
+// Service identifies what a DIGEST-MD5 exchange logs in to. Both sides must agree on it.
 type Service struct{ Protocol, Server string }
 
 func (s Service) uri() string { return s.Protocol + "/" + s.Server }
 
-// Server is the server's side of one exchange.
-type Server struct {
+// digestServer is the server's side of one DIGEST-MD5 exchange.
+type digestServer struct {
 	service   Service
 	passwords map[string]string
 	nonce     string
@@ -31,16 +32,16 @@ type Server struct {
 	user      string
 }
 
-// NewServer starts an exchange that accepts the given users.
-func NewServer(service Service, passwords map[string]string) *Server {
-	return &Server{service: service, passwords: passwords, nonce: rand.Text()}
+// newDigestServer starts an exchange that accepts the given users.
+func newDigestServer(service Service, passwords map[string]string) *digestServer {
+	return &digestServer{service: service, passwords: passwords, nonce: rand.Text()}
 }
 
 // Principal returns the user once the exchange has succeeded. An authorization id is ignored.
-func (s *Server) Principal() string { return s.user }
+func (s *digestServer) Principal() string { return s.user }
 
 // Step answers one token of the client. The challenge that comes with done must still be sent.
-func (s *Server) Step(token []byte) (challenge []byte, done bool, err error) {
+func (s *digestServer) Step(token []byte) (challenge []byte, done bool, err error) {
 	switch s.steps++; {
 	case s.steps == 1 && len(token) > 0:
 		return nil, false, errors.New("the client uses a SASL mechanism other than this server's DIGEST-MD5")
@@ -72,21 +73,21 @@ func (s *Server) Step(token []byte) (challenge []byte, done bool, err error) {
 	return []byte("rspauth=" + d.digest("", password)), true, nil
 }
 
-// Client is the client's side of one exchange.
-type Client struct {
+// digestClient is the client's side of one DIGEST-MD5 exchange.
+type digestClient struct {
 	response directives
 	password string
 	steps    int
 }
 
-// NewClient starts an exchange.
-func NewClient(service Service, user, password string) *Client {
+// newDigestClient starts an exchange.
+func newDigestClient(service Service, user, password string) *digestClient {
 	response := directives{"username": user, "cnonce": rand.Text(), "digest-uri": service.uri()}
-	return &Client{response: response, password: password}
+	return &digestClient{response: response, password: password}
 }
 
 // Step answers one token of the server. The first call takes nil.
-func (c *Client) Step(token []byte) (response []byte, done bool, err error) {
+func (c *digestClient) Step(token []byte) (response []byte, done bool, err error) {
 	challenge, err := parseDirectives(token)
 	d := c.response
 	switch c.steps++; {

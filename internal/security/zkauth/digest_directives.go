@@ -1,4 +1,4 @@
-package digestmd5
+package zkauth
 
 import (
 	"errors"
