@@ -1,14 +1,13 @@
 package broker
 
 import (
-	"github.com/kalda/kalda/internal/kafka/broker/conditional"
 	"github.com/kalda/kalda/internal/kafka/broker/produce"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
 func (b *Broker) serveProduce(r *wire.Request) {
-	if conditional.Matches(r) {
-		conditional.Serve(&b.state, r)
+	if produce.IsConditional(r) {
+		produce.ServeConditional(&b.state, r)
 		return
 	}
 	produce.Serve(&b.state, r)

@@ -1,4 +1,7 @@
 // Package produce serves the Produce API: it appends batches, and replies once they are committed.
+//
+// It also serves the conditional append, a form of Produce that mirrors, restores and the schema registry
+// use. docs/dev/conditional-append.md describes it.
 package produce
 
 import (

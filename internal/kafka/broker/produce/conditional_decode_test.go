@@ -1,4 +1,4 @@
-package conditional
+package produce
 
 import (
 	"bytes"
@@ -13,7 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/format/tags"
 )
 
-func request(partitions int) []byte {
+func conditionalRequest(partitions int) []byte {
 	p := kmsg.ProduceRequestTopicPartition{Partition: 3, Records: []byte("records")}
 	tags.Condition{End: 7}.Set(&p.UnknownTags)
 	t := kmsg.ProduceRequestTopic{Topic: "t", Partitions: slices.Repeat([]kmsg.ProduceRequestTopicPartition{p}, partitions)}
@@ -21,9 +21,9 @@ func request(partitions int) []byte {
 	return (&kmsg.ProduceRequest{Version: 12, Acks: tags.ConditionalAcks, Topics: []kmsg.ProduceRequestTopic{t}}).AppendTo(nil)
 }
 
-func TestDecode(t *testing.T) {
-	body := request(2)
-	req, err := decode(body)
+func TestDecodeConditional(t *testing.T) {
+	body := conditionalRequest(2)
+	req, err := decodeConditional(body)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,19 +31,19 @@ func TestDecode(t *testing.T) {
 		t.Errorf("decoded %+v", req)
 	}
 	for n := range body {
-		if _, err := decode(body[:n]); err == nil {
+		if _, err := decodeConditional(body[:n]); err == nil {
 			t.Errorf("the first %d bytes were accepted", n)
 		}
 	}
-	if _, err := decode(request(maxEntries)); !errors.Is(err, errTooManyEntries) {
+	if _, err := decodeConditional(conditionalRequest(maxConditionalEntries)); !errors.Is(err, errTooManyEntries) {
 		t.Error(err)
 	}
 }
 
-func FuzzDecode(f *testing.F) {
-	f.Add(request(2))
+func FuzzDecodeConditional(f *testing.F) {
+	f.Add(conditionalRequest(2))
 	f.Fuzz(func(_ *testing.T, body []byte) {
-		req, err := decode(body)
+		req, err := decodeConditional(body)
 		if err != nil {
 			return
 		}

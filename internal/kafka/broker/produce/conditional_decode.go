@@ -1,4 +1,4 @@
-package conditional
+package produce
 
 import (
 	"errors"
@@ -9,21 +9,21 @@ import (
 	"github.com/kalda/kalda/internal/kafka/broker/wirecodec"
 )
 
-// maxEntries bounds the topics, partitions and tagged fields of a request together.
-const maxEntries = 4096
+// maxConditionalEntries bounds the topics, partitions and tagged fields of a request together.
+const maxConditionalEntries = 4096
 
 var errTooManyEntries = errors.New("it has too many topics, partitions or tagged fields")
 
-// decoder parses a request in place. The general decoder would copy the batches, and reserve several times
-// their size.
-type decoder struct {
+// conditionalDecoder parses a request in place. The general decoder would copy the batches, and reserve
+// several times their size.
+type conditionalDecoder struct {
 	wirecodec.Reader
 	entries int
 }
 
-// decode returns a request whose records and tagged fields point into body.
-func decode(body []byte) (*kmsg.ProduceRequest, error) {
-	d := decoder{Reader: wirecodec.Reader{Rest: body, Flexible: true}}
+// decodeConditional returns a request whose records and tagged fields point into body.
+func decodeConditional(body []byte) (*kmsg.ProduceRequest, error) {
+	d := conditionalDecoder{Reader: wirecodec.Reader{Rest: body, Flexible: true}}
 	d.StringBytes() // the transactional id
 	req := &kmsg.ProduceRequest{Acks: d.Int16(), TimeoutMillis: d.Int32()}
 	req.Topics = make([]kmsg.ProduceRequestTopic, d.admit(d.ArrayLen(1)))
@@ -41,7 +41,7 @@ func decode(body []byte) (*kmsg.ProduceRequest, error) {
 	}
 	d.SkipTags()
 	switch {
-	case d.entries > maxEntries:
+	case d.entries > maxConditionalEntries:
 		return nil, errTooManyEntries
 	case d.Failed:
 		return nil, serving.ErrMalformedBody
@@ -50,15 +50,15 @@ func decode(body []byte) (*kmsg.ProduceRequest, error) {
 }
 
 // admit counts n more entries. It returns n, or 0 once there are too many.
-func (d *decoder) admit(n int) int {
+func (d *conditionalDecoder) admit(n int) int {
 	d.entries += n
-	if d.entries > maxEntries {
+	if d.entries > maxConditionalEntries {
 		return 0
 	}
 	return n
 }
 
-func (d *decoder) readTags(tags *kmsg.Tags) {
+func (d *conditionalDecoder) readTags(tags *kmsg.Tags) {
 	d.ReadTags(func(tag uint64, value *wirecodec.Reader) {
 		if d.admit(1) > 0 {
 			tags.Set(uint32(tag), value.Rest)

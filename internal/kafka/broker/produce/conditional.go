@@ -1,6 +1,4 @@
-// Package conditional serves the conditional append, a form of Produce that mirrors, restores and the schema
-// registry use. docs/dev/conditional-append.md describes it.
-package conditional
+package produce
 
 import (
 	"encoding/binary"
@@ -22,27 +20,24 @@ import (
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
-// retainedBytesPerEntry estimates the memory that each topic or partition of a deferred reply occupies.
-const retainedBytesPerEntry = 256
-
-// Matches reports whether a Produce request is a conditional append. Its body then begins with a null
+// IsConditional reports whether a Produce request is a conditional append. Its body then begins with a null
 // transactional id and the special acks.
-func Matches(r *wire.Request) bool {
+func IsConditional(r *wire.Request) bool {
 	return len(r.Body) >= 3 && binary.BigEndian.Uint16(r.Body[1:]) == tags.ConditionalAcks && r.Body[0] == 0 &&
 		r.Version >= tags.MinConditionalVersion && r.Version <= tags.MaxConditionalVersion
 }
 
-// reply is the response to a conditional append, which waits for the partitions' commits.
-type reply struct {
+// conditionalReply is the response to a conditional append, which waits for the partitions' commits.
+type conditionalReply struct {
 	b           *serving.State
 	trace       wire.Trace
 	response    kmsg.ProduceResponse
-	outcomes    []*outcome
+	outcomes    []*conditionalOutcome
 	uncommitted atomic.Int32
 }
 
-// outcome is the result for one partition.
-type outcome struct {
+// conditionalOutcome is the result for one partition.
+type conditionalOutcome struct {
 	partition.ConditionalResult
 	hosted       *partition.Partition
 	answer       *kmsg.ProduceResponseTopicPartition
@@ -51,15 +46,15 @@ type outcome struct {
 	commitCode   atomic.Int32 // or serving.StillWaiting
 }
 
-// Serve appends to each partition whose condition holds, and replies once the log ends that it reports are
-// committed. Meanwhile the connection serves its next request.
-func Serve(b *serving.State, r *wire.Request) {
-	req, err := decode(r.Body)
+// ServeConditional appends to each partition whose condition holds, and replies once the log ends that it
+// reports are committed. Meanwhile the connection serves its next request.
+func ServeConditional(b *serving.State, r *wire.Request) {
+	req, err := decodeConditional(r.Body)
 	if err != nil {
 		r.Close("cannot decode the conditional append: " + err.Error())
 		return
 	}
-	q := &reply{b: b, trace: r.Trace()}
+	q := &conditionalReply{b: b, trace: r.Trace()}
 	q.response.Version = r.Version
 	client := b.Authorizer.SessionFor(r)
 	if len(req.Topics) == 0 {
@@ -88,7 +83,7 @@ func Serve(b *serving.State, r *wire.Request) {
 }
 
 // authorizeMirroring requires ClusterAction, because a copy holds markers and other producers' ids.
-func (q *reply) authorizeMirroring(client authorizer.Session) kerr.Code {
+func (q *conditionalReply) authorizeMirroring(client authorizer.Session) kerr.Code {
 	switch {
 	case !client.Authorize(acl.ClusterAction, acl.Cluster, acl.ClusterName):
 		return kerr.ClusterAuthorizationFailed
@@ -98,7 +93,7 @@ func (q *reply) authorizeMirroring(client authorizer.Session) kerr.Code {
 	return kerr.None
 }
 
-func (q *reply) appendToTopic(
+func (q *conditionalReply) appendToTopic(
 	client authorizer.Session, t *kmsg.ProduceRequestTopic, wakeups *partition.Notifications,
 ) {
 	expected := tags.GetExpectedMirror(&t.UnknownTags)
@@ -112,7 +107,7 @@ func (q *reply) appendToTopic(
 	answers := make([]kmsg.ProduceResponseTopicPartition, len(t.Partitions))
 	for i := range t.Partitions {
 		sent := &t.Partitions[i]
-		o := &outcome{hosted: hosted.Partition(sent.Partition), answer: &answers[i]}
+		o := &conditionalOutcome{hosted: hosted.Partition(sent.Partition), answer: &answers[i]}
 		o.answer.Default()
 		o.answer.Partition = sent.Partition
 		switch condition, ok := tags.GetCondition(&sent.UnknownTags); {
@@ -131,7 +126,9 @@ func (q *reply) appendToTopic(
 	q.response.Topics = append(q.response.Topics, kmsg.ProduceResponseTopic{Topic: t.Topic, Partitions: answers})
 }
 
-func (q *reply) appendToPartition(o *outcome, a replica.ConditionalAppend, wakeups *partition.Notifications) {
+func (q *conditionalReply) appendToPartition(
+	o *conditionalOutcome, a replica.ConditionalAppend, wakeups *partition.Notifications,
+) {
 	start := int64(o.hosted.LogStart())
 	o.ConditionalResult = o.hosted.AppendIf(a, wakeups)
 	// A copier that expected another end continues at the one in the reply, so that must be committed too.
@@ -150,7 +147,7 @@ func (q *reply) appendToPartition(o *outcome, a replica.ConditionalAppend, wakeu
 	o.hosted.Traffic.Produced(&q.b.Metrics.Recent, records, len(a.Records))
 }
 
-func (q *reply) awaitCommit(o *outcome, conn *wire.Conn) {
+func (q *conditionalReply) awaitCommit(o *conditionalOutcome, conn *wire.Conn) {
 	end := batch.Offset(o.Status.End)
 	if o.hosted.Committed(o.Epoch, end) {
 		return
@@ -166,10 +163,10 @@ func (q *reply) awaitCommit(o *outcome, conn *wire.Conn) {
 }
 
 // Ready implements wire.DeferredReply.
-func (q *reply) Ready() bool { return q.uncommitted.Load() == 0 }
+func (q *conditionalReply) Ready() bool { return q.uncommitted.Load() == 0 }
 
 // AppendBody implements wire.DeferredReply.
-func (q *reply) AppendBody(dst []byte) []byte {
+func (q *conditionalReply) AppendBody(dst []byte) []byte {
 	for _, o := range q.outcomes {
 		switch code := o.commitCode.Load(); {
 		case code == serving.StillWaiting:
