@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/kalda/kalda/internal/registry/jsontree"
-	"github.com/kalda/kalda/internal/registry/mismatch"
 	"github.com/kalda/kalda/internal/registry/schema"
 )
 
@@ -20,7 +19,7 @@ func (s *parsed) CheckReads(writer schema.Schema) ([]string, error) {
 	if !ok {
 		return []string{"the writer's schema is not an Avro schema"}, nil
 	}
-	c := comparison{records: map[[2]*node]mismatch.List{}}
+	c := comparison{records: map[[2]*node]schema.Mismatches{}}
 	reasons := c.compare(s.root, other.root, 0)
 	if c.err != nil {
 		return nil, fmt.Errorf("comparing the schemas: %w", c.err)
@@ -30,10 +29,10 @@ func (s *parsed) CheckReads(writer schema.Schema) ([]string, error) {
 
 type comparison struct {
 	budget
-	records map[[2]*node]mismatch.List // by reader and writer
+	records map[[2]*node]schema.Mismatches // by reader and writer
 }
 
-func (c *comparison) compare(reader, writer *node, depth int) (reasons mismatch.List) {
+func (c *comparison) compare(reader, writer *node, depth int) (reasons schema.Mismatches) {
 	if !c.spend(1, depth) {
 		return nil
 	}
@@ -64,11 +63,11 @@ func (c *comparison) compare(reader, writer *node, depth int) (reasons mismatch.
 	return reasons
 }
 
-func cannotRead(reader, writer *node) mismatch.List {
+func cannotRead(reader, writer *node) schema.Mismatches {
 	if reader.kind == writer.kind {
-		return mismatch.One("the reader's %v has no alias for the writer's name %s", reader, writer.name.full)
+		return schema.OneMismatch("the reader's %v has no alias for the writer's name %s", reader, writer.name.full)
 	}
-	return mismatch.One("the reader's %.300v cannot read the writer's %v", reader, writer)
+	return schema.OneMismatch("the reader's %.300v cannot read the writer's %v", reader, writer)
 }
 
 // matches compares two types without looking inside them.
@@ -90,7 +89,7 @@ func (c *comparison) matches(reader, writer *node) bool {
 }
 
 // compareBranches looks for a branch that reads writer. Failing that, it says what a matching branch lacks.
-func (c *comparison) compareBranches(union, writer *node, depth int) mismatch.List {
+func (c *comparison) compareBranches(union, writer *node, depth int) schema.Mismatches {
 	reasons := cannotRead(union, writer)
 	for _, branch := range union.branches {
 		c.steps++
@@ -105,7 +104,7 @@ func (c *comparison) compareBranches(union, writer *node, depth int) mismatch.Li
 	return reasons
 }
 
-func (c *comparison) compareRecords(reader, writer *node, depth int) mismatch.List {
+func (c *comparison) compareRecords(reader, writer *node, depth int) schema.Mismatches {
 	pair := [2]*node{reader, writer}
 	reasons, known := c.records[pair]
 	if known {
@@ -121,12 +120,12 @@ func (c *comparison) compareRecords(reader, writer *node, depth int) mismatch.Li
 	return reasons
 }
 
-func (c *comparison) compareField(f *field, writer *node, depth int) mismatch.List {
+func (c *comparison) compareField(f *field, writer *node, depth int) schema.Mismatches {
 	position, found := writer.index[f.name]
 	for _, alias := range f.aliases {
 		other, ok := writer.index[alias]
 		if ok && found {
-			return mismatch.One("the reader's field matches the writer's %q, and by an alias also %q",
+			return schema.OneMismatch("the reader's field matches the writer's %q, and by an alias also %q",
 				writer.fields[position].name, alias)
 		}
 		if ok {
@@ -137,7 +136,7 @@ func (c *comparison) compareField(f *field, writer *node, depth int) mismatch.Li
 		return c.compare(f.typ, writer.fields[position].typ, depth)
 	}
 	if f.defaultValue == nil {
-		return mismatch.One("the reader's field has no default, and the writer's %v lacks it", writer)
+		return schema.OneMismatch("the reader's field has no default, and the writer's %v lacks it", writer)
 	}
 	return nil
 }

@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/kalda/kalda/internal/registry/jsontree"
-	"github.com/kalda/kalda/internal/registry/mismatch"
+	"github.com/kalda/kalda/internal/registry/schema"
 )
 
 // A decimal type with more digits or bytes is shown as bytes, because conversion takes more than linear time.
@@ -34,13 +34,13 @@ func parseDecimal(v *jsontree.Value, size int) logicalType {
 	return t
 }
 
-func (t decimal) decode(d *decoder, n *node) *mismatch.Error {
+func (t decimal) decode(d *decoder, n *node) *schema.Mismatch {
 	data, err := d.bytes(n)
 	if err != nil {
 		return err
 	}
 	if len(data) == 0 || len(data) > maxDecimalSize {
-		return mismatch.New("a decimal has %d bytes", len(data))
+		return schema.Mismatchf("a decimal has %d bytes", len(data))
 	}
 	start := len(d.out)
 	d.out = appendTwosComplement(d.out, data)
@@ -48,7 +48,7 @@ func (t decimal) decode(d *decoder, n *node) *mismatch.Error {
 		start++
 	}
 	if len(d.out)-start > t.precision {
-		return mismatch.New("a decimal has more digits than its precision of %d", t.precision)
+		return schema.Mismatchf("a decimal has more digits than its precision of %d", t.precision)
 	}
 	for len(d.out)-start <= t.scale {
 		d.out = slices.Insert(d.out, start, '0')
@@ -88,7 +88,7 @@ func exactNumber(text string) *big.Rat {
 }
 
 // encode takes a number, or a string that holds one. It never rounds.
-func (t decimal) encode(e *encoder, n *node, v *jsontree.Value) *mismatch.Error {
+func (t decimal) encode(e *encoder, n *node, v *jsontree.Value) *schema.Mismatch {
 	e.steps += bigNumberSteps
 	number := exactNumber(v.Text)
 	if number == nil {
@@ -97,7 +97,7 @@ func (t decimal) encode(e *encoder, n *node, v *jsontree.Value) *mismatch.Error 
 	number.Mul(number, new(big.Rat).SetInt(powerOfTen(t.scale)))
 	unscaled := number.Num()
 	if !number.IsInt() || unscaled.CmpAbs(powerOfTen(t.precision)) >= 0 {
-		return mismatch.New("%s does not fit a decimal of precision %d and scale %d", v.Text, t.precision, t.scale)
+		return schema.Mismatchf("%s does not fit a decimal of precision %d and scale %d", v.Text, t.precision, t.scale)
 	}
 	bits := unscaled.BitLen()
 	if unscaled.Sign() < 0 {

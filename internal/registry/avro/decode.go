@@ -8,7 +8,6 @@ import (
 	"sync"
 
 	"github.com/kalda/kalda/internal/registry/jsontree"
-	"github.com/kalda/kalda/internal/registry/mismatch"
 	"github.com/kalda/kalda/internal/registry/schema"
 )
 
@@ -33,7 +32,7 @@ func (s *parsed) Decode(dst, payload []byte) ([]byte, error) {
 		return dst, err
 	}
 	if len(d.in) > 0 {
-		return dst, mismatch.New("%d bytes follow the value", len(d.in))
+		return dst, schema.Mismatchf("%d bytes follow the value", len(d.in))
 	}
 	return d.out, nil
 }
@@ -51,12 +50,12 @@ func (d *decoder) release() {
 	decoders.Put(d)
 }
 
-func (d *decoder) value(n *node, depth int) *mismatch.Error {
+func (d *decoder) value(n *node, depth int) *schema.Mismatch {
 	switch {
 	case depth >= maxDepth:
-		return mismatch.New("%w: more than %d levels of nesting", schema.ErrLimit, maxDepth)
+		return schema.Mismatchf("%w: more than %d levels of nesting", schema.ErrLimit, maxDepth)
 	case len(d.out) > d.maxOut:
-		return mismatch.New("%w: the value is too large as JSON", schema.ErrLimit)
+		return schema.Mismatchf("%w: the value is too large as JSON", schema.ErrLimit)
 	case n.logical != nil:
 		return n.logical.decode(d, n)
 	}
@@ -95,7 +94,7 @@ func (d *decoder) value(n *node, depth int) *mismatch.Error {
 			return err
 		}
 		if data[0] > 1 {
-			return mismatch.New("the byte %d is not a boolean", data[0])
+			return schema.Mismatchf("the byte %d is not a boolean", data[0])
 		}
 		d.out = strconv.AppendBool(d.out, data[0] == 1)
 	default:
@@ -104,21 +103,21 @@ func (d *decoder) value(n *node, depth int) *mismatch.Error {
 	return nil
 }
 
-func (d *decoder) integer(k kind) (int64, *mismatch.Error) {
+func (d *decoder) integer(k kind) (int64, *schema.Mismatch) {
 	number, length := binary.Varint(d.in)
 	if length == 0 {
-		return 0, mismatch.New("the payload ends too early")
+		return 0, schema.Mismatchf("the payload ends too early")
 	}
 	if length < 0 || k == kindInt && number != int64(int32(number)) {
-		return 0, mismatch.New("an integer has more than %d bits", k.bits())
+		return 0, schema.Mismatchf("an integer has more than %d bits", k.bits())
 	}
 	d.in = d.in[length:]
 	return number, nil
 }
 
-func (d *decoder) take(length int64) ([]byte, *mismatch.Error) {
+func (d *decoder) take(length int64) ([]byte, *schema.Mismatch) {
 	if length < 0 || length > int64(len(d.in)) {
-		return nil, mismatch.New("the value takes %d bytes, and the payload has %d left", length, len(d.in))
+		return nil, schema.Mismatchf("the value takes %d bytes, and the payload has %d left", length, len(d.in))
 	}
 	data := d.in[:length]
 	d.in = d.in[length:]
@@ -126,7 +125,7 @@ func (d *decoder) take(length int64) ([]byte, *mismatch.Error) {
 }
 
 // bytes reads a fixed, or what has a length in front: bytes, a string, or a key of the map n.
-func (d *decoder) bytes(n *node) ([]byte, *mismatch.Error) {
+func (d *decoder) bytes(n *node) ([]byte, *schema.Mismatch) {
 	if n.kind == kindFixed {
 		return d.take(int64(n.size))
 	}
@@ -143,7 +142,7 @@ func (d *decoder) bytes(n *node) ([]byte, *mismatch.Error) {
 	return d.take(length)
 }
 
-func (d *decoder) float(k kind) *mismatch.Error {
+func (d *decoder) float(k kind) *schema.Mismatch {
 	data, err := d.take(int64(k.bits() / 8))
 	if err != nil {
 		return err
@@ -157,15 +156,15 @@ func (d *decoder) float(k kind) *mismatch.Error {
 }
 
 // position reads the index of a symbol or a branch of n.
-func (d *decoder) position(n *node) (int, *mismatch.Error) {
+func (d *decoder) position(n *node) (int, *schema.Mismatch) {
 	i, err := d.integer(kindInt)
 	if err == nil && (i < 0 || int(i) >= len(n.index)) {
-		err = mismatch.New("the index %d is outside %v", i, n)
+		err = schema.Mismatchf("the index %d is outside %v", i, n)
 	}
 	return int(i), err
 }
 
-func (d *decoder) record(n *node, depth int) *mismatch.Error {
+func (d *decoder) record(n *node, depth int) *schema.Mismatch {
 	d.out = append(d.out, '{')
 	for i, f := range n.fields {
 		if i > 0 {
@@ -181,7 +180,7 @@ func (d *decoder) record(n *node, depth int) *mismatch.Error {
 }
 
 // blockCount reads the header of a block of items. A negative count is followed by the block's size in bytes.
-func (d *decoder) blockCount() (int64, *mismatch.Error) {
+func (d *decoder) blockCount() (int64, *schema.Mismatch) {
 	count, err := d.integer(kindInt)
 	if count < 0 {
 		count = -count
@@ -190,7 +189,7 @@ func (d *decoder) blockCount() (int64, *mismatch.Error) {
 	return count, err
 }
 
-func (d *decoder) collection(n *node, brackets string, depth int) *mismatch.Error {
+func (d *decoder) collection(n *node, brackets string, depth int) *schema.Mismatch {
 	d.out = append(d.out, brackets[0])
 	for i := 0; ; {
 		count, err := d.blockCount()
@@ -209,7 +208,7 @@ func (d *decoder) collection(n *node, brackets string, depth int) *mismatch.Erro
 
 func indexSegment(i int) string { return "[" + strconv.Itoa(i) + "]" }
 
-func (d *decoder) item(n *node, i, depth int) *mismatch.Error {
+func (d *decoder) item(n *node, i, depth int) *schema.Mismatch {
 	if i > 0 {
 		d.out = append(d.out, ',')
 	}
@@ -224,7 +223,7 @@ func (d *decoder) item(n *node, i, depth int) *mismatch.Error {
 }
 
 // union writes the bare value if Encode would find its branch again, and {"label": value} otherwise.
-func (d *decoder) union(n *node, depth int) *mismatch.Error {
+func (d *decoder) union(n *node, depth int) *schema.Mismatch {
 	i, err := d.position(n)
 	if err != nil {
 		return err

@@ -9,7 +9,6 @@ import (
 	"strconv"
 
 	"github.com/kalda/kalda/internal/registry/jsontree"
-	"github.com/kalda/kalda/internal/registry/mismatch"
 	"github.com/kalda/kalda/internal/registry/schema"
 )
 
@@ -52,23 +51,23 @@ type encoder struct {
 	loss     loss
 }
 
-func expected(what any, v *jsontree.Value) *mismatch.Error {
+func expected(what any, v *jsontree.Value) *schema.Mismatch {
 	switch v.Kind {
 	case jsontree.String:
-		return mismatch.New("expected %.300v, found %.50q", what, v.Text)
+		return schema.Mismatchf("expected %.300v, found %.50q", what, v.Text)
 	case jsontree.Array, jsontree.Object:
-		return mismatch.New("expected %.300v, found %v", what, v.Kind)
+		return schema.Mismatchf("expected %.300v, found %v", what, v.Kind)
 	}
-	return mismatch.New("expected %.300v, found %.50s", what, v.Text)
+	return schema.Mismatchf("expected %.300v, found %.50s", what, v.Text)
 }
 
-func (e *encoder) value(n *node, v *jsontree.Value, depth int) *mismatch.Error {
+func (e *encoder) value(n *node, v *jsontree.Value, depth int) *schema.Mismatch {
 	if len(e.out) > e.maxOut {
 		e.err = fmt.Errorf("%w: more than %d bytes", schema.ErrLimit, maxValueSize)
 	}
 	switch {
 	case !e.spend(1+len(v.Children)+(len(v.Key)+len(v.Text))/bytesPerStep, depth):
-		return mismatch.New("%w", e.err)
+		return schema.Mismatchf("%w", e.err)
 	case n.logical != nil && !e.inDefault:
 		return n.logical.encode(e, n, v)
 	case n.kind == kindUnion:
@@ -92,7 +91,7 @@ func (e *encoder) value(n *node, v *jsontree.Value, depth int) *mismatch.Error {
 	case kindEnum:
 		i, ok := n.index[v.Text]
 		if !ok {
-			return mismatch.New("%.50q is not a symbol of %v", v.Text, n)
+			return schema.Mismatchf("%.50q is not a symbol of %v", v.Text, n)
 		}
 		e.count(i)
 	case kindBoolean:
@@ -112,7 +111,7 @@ func (e *encoder) text(text string) {
 	e.out = append(e.out, text...)
 }
 
-func (e *encoder) integer(n *node, v *jsontree.Value) *mismatch.Error {
+func (e *encoder) integer(n *node, v *jsontree.Value) *schema.Mismatch {
 	number, err := strconv.ParseInt(v.Text, 10, n.kind.bits())
 	if err != nil {
 		return expected(n, v)
@@ -121,13 +120,13 @@ func (e *encoder) integer(n *node, v *jsontree.Value) *mismatch.Error {
 	return nil
 }
 
-func (e *encoder) float(n *node, v *jsontree.Value) *mismatch.Error {
+func (e *encoder) float(n *node, v *jsontree.Value) *schema.Mismatch {
 	if v.Kind != jsontree.Number && !isNonFinite(v.Text) {
 		return expected(n, v)
 	}
 	number, err := strconv.ParseFloat(v.Text, n.kind.bits())
 	if err != nil && !e.inDefault {
-		return mismatch.New("%.50s is too large for a %v", v.Text, n)
+		return schema.Mismatchf("%.50s is too large for a %v", v.Text, n)
 	}
 	if e.choosing && !e.inDefault && v.Kind == jsontree.Number {
 		e.steps += lossSteps
@@ -141,32 +140,32 @@ func (e *encoder) float(n *node, v *jsontree.Value) *mismatch.Error {
 	return nil
 }
 
-func (e *encoder) latin1(n *node, v *jsontree.Value) *mismatch.Error {
+func (e *encoder) latin1(n *node, v *jsontree.Value) *schema.Mismatch {
 	data := make([]byte, 0, len(v.Text))
 	for _, r := range v.Text {
 		if r > math.MaxUint8 {
-			return mismatch.New("bytes are written as the characters U+0000 to U+00FF, found %q", r)
+			return schema.Mismatchf("bytes are written as the characters U+0000 to U+00FF, found %q", r)
 		}
 		data = append(data, byte(r))
 	}
 	return e.bytes(n, data)
 }
 
-func (e *encoder) bytes(n *node, data []byte) *mismatch.Error {
+func (e *encoder) bytes(n *node, data []byte) *schema.Mismatch {
 	if n.kind == kindBytes {
 		e.count(len(data))
 	} else if len(data) != n.size {
-		return mismatch.New("%v has %d bytes, not %d", n, n.size, len(data))
+		return schema.Mismatchf("%v has %d bytes, not %d", n, n.size, len(data))
 	}
 	e.out = append(e.out, data...)
 	return nil
 }
 
-func (e *encoder) record(n *node, v *jsontree.Value, depth int) *mismatch.Error {
+func (e *encoder) record(n *node, v *jsontree.Value, depth int) *schema.Mismatch {
 	for _, member := range v.Children {
 		e.steps += len(member.Key) / bytesPerStep
 		if _, known := n.index[member.Key]; !known && !e.inDefault {
-			return mismatch.New("%v has no such field", n).Under(member.Key)
+			return schema.Mismatchf("%v has no such field", n).Under(member.Key)
 		}
 	}
 	for _, f := range n.fields {
@@ -177,24 +176,24 @@ func (e *encoder) record(n *node, v *jsontree.Value, depth int) *mismatch.Error 
 	return nil
 }
 
-func (e *encoder) field(f *field, v *jsontree.Value, depth int) *mismatch.Error {
+func (e *encoder) field(f *field, v *jsontree.Value, depth int) *schema.Mismatch {
 	if v != nil {
 		return e.value(f.typ, v, depth)
 	}
 	if f.defaultValue == nil {
-		return mismatch.New("the field is missing, and has no default")
+		return schema.Mismatchf("the field is missing, and has no default")
 	}
 	outer := e.inDefault
 	e.inDefault = true
 	err := e.value(f.typ, f.defaultValue, depth)
 	e.inDefault = outer
 	if err != nil {
-		return mismatch.New("the field is missing, and its default is not a valid %v", f.typ)
+		return schema.Mismatchf("the field is missing, and its default is not a valid %v", f.typ)
 	}
 	return nil
 }
 
-func (e *encoder) collection(n *node, v *jsontree.Value, depth int) *mismatch.Error {
+func (e *encoder) collection(n *node, v *jsontree.Value, depth int) *schema.Mismatch {
 	if len(v.Children) > 0 {
 		e.count(len(v.Children))
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/registry/jsontree"
-	"github.com/kalda/kalda/internal/registry/mismatch"
+	"github.com/kalda/kalda/internal/registry/schema"
 )
 
 // loss says how far an encoded number is from the one that was written. Less is better.
@@ -51,8 +51,8 @@ func lossOf(literal string, nearest float64, k kind) loss {
 //
 // It refuses to choose a branch that rounds. Where there is no choice, as in ["null", "float"], the schema
 // has set the precision, and the value is treated as it is outside a union.
-func (e *encoder) union(n *node, v *jsontree.Value, depth int) *mismatch.Error {
-	var wrapperErr *mismatch.Error
+func (e *encoder) union(n *node, v *jsontree.Value, depth int) *schema.Mismatch {
+	var wrapperErr *schema.Mismatch
 	if v.Kind == jsontree.Object && len(v.Children) == 1 && !e.inDefault {
 		if i, ok := n.index[v.Children[0].Key]; ok {
 			var lost loss
@@ -71,7 +71,8 @@ func (e *encoder) union(n *node, v *jsontree.Value, depth int) *mismatch.Error {
 	hasRivals := chosen.fitting > 1 || v.Kind == jsontree.Number && numericBranches(n) > 1
 	switch {
 	case chosen.loss == lossDigits && hasRivals:
-		return mismatch.New(`no branch of %.300v holds the value without rounding; write {%q: value} to round it`,
+		return schema.Mismatchf(
+			`no branch of %.300v holds the value without rounding; write {%q: value} to round it`,
 			n, chosen.branch.label())
 	case chosen.fitting > 0:
 		e.loss = max(e.loss, chosen.loss)
@@ -83,7 +84,7 @@ func (e *encoder) union(n *node, v *jsontree.Value, depth int) *mismatch.Error {
 	case len(usual.refusals) == 1:
 		return usual.refusals[0]
 	}
-	return mismatch.New(`the value fits no branch of %.300v; write {"BRANCH": value} to learn why`, n)
+	return schema.Mismatchf(`the value fits no branch of %.300v; write {"BRANCH": value} to learn why`, n)
 }
 
 // numericBranches counts the branches that may take a number, which include dates and times.
@@ -100,8 +101,8 @@ func numericBranches(union *node) (count int) {
 type choice struct {
 	branch   *node // the one that was written, if any
 	loss     loss
-	fitting  int               // how many of those tried took the value
-	refusals []*mismatch.Error // from the others
+	fitting  int                // how many of those tried took the value
+	refusals []*schema.Mismatch // from the others
 }
 
 // closestBranch writes v as the first branch with the least loss, among either the usual ones or the others.
@@ -135,7 +136,7 @@ func (e *encoder) closestBranch(union *node, v *jsontree.Value, wantUsual bool, 
 }
 
 // branch writes v as a branch of a union, or writes nothing.
-func (e *encoder) branch(union *node, i int, v *jsontree.Value, depth int) (loss, *mismatch.Error) {
+func (e *encoder) branch(union *node, i int, v *jsontree.Value, depth int) (loss, *schema.Mismatch) {
 	start, wasChoosing, outerLoss := len(e.out), e.choosing, e.loss
 	e.choosing, e.loss = true, lossNone
 	e.count(i)

@@ -8,13 +8,13 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/registry/jsontree"
-	"github.com/kalda/kalda/internal/registry/mismatch"
+	"github.com/kalda/kalda/internal/registry/schema"
 )
 
 // logicalType gives the values of a type a readable JSON form.
 type logicalType interface {
-	decode(d *decoder, n *node) *mismatch.Error
-	encode(e *encoder, n *node, v *jsontree.Value) *mismatch.Error
+	decode(d *decoder, n *node) *schema.Mismatch
+	encode(e *encoder, n *node, v *jsontree.Value) *schema.Mismatch
 }
 
 // parseLogicalType returns nil for an unknown or invalid logical type, which the specification says to
@@ -42,7 +42,7 @@ func parseLogicalType(v *jsontree.Value, k kind, size int) logicalType {
 // uuid is a fixed of 16 bytes. As a string, a UUID is readable already.
 type uuid struct{}
 
-func (uuid) decode(d *decoder, n *node) *mismatch.Error {
+func (uuid) decode(d *decoder, n *node) *schema.Mismatch {
 	data, err := d.bytes(n)
 	if err != nil {
 		return err
@@ -56,7 +56,7 @@ func (uuid) decode(d *decoder, n *node) *mismatch.Error {
 	return nil
 }
 
-func (uuid) encode(e *encoder, n *node, v *jsontree.Value) *mismatch.Error {
+func (uuid) encode(e *encoder, n *node, v *jsontree.Value) *schema.Mismatch {
 	data, err := hex.DecodeString(strings.ReplaceAll(v.Text, "-", ""))
 	if err != nil || len(data) != n.size || v.Kind != jsontree.String {
 		return expected("a UUID", v)
@@ -67,7 +67,7 @@ func (uuid) encode(e *encoder, n *node, v *jsontree.Value) *mismatch.Error {
 // duration is three unsigned 32-bit integers.
 type duration struct{}
 
-func (duration) decode(d *decoder, n *node) *mismatch.Error {
+func (duration) decode(d *decoder, n *node) *schema.Mismatch {
 	data, err := d.bytes(n)
 	if err != nil {
 		return err
@@ -78,7 +78,7 @@ func (duration) decode(d *decoder, n *node) *mismatch.Error {
 	return nil
 }
 
-func (duration) encode(e *encoder, _ *node, v *jsontree.Value) *mismatch.Error {
+func (duration) encode(e *encoder, _ *node, v *jsontree.Value) *schema.Mismatch {
 	for _, key := range [...]string{"months", "days", "milliseconds"} {
 		part := v.Get(key)
 		if !part.Is(jsontree.Number) || len(v.Children) != 3 {

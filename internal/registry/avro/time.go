@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/registry/jsontree"
-	"github.com/kalda/kalda/internal/registry/mismatch"
+	"github.com/kalda/kalda/internal/registry/schema"
 )
 
 const (
@@ -56,7 +56,7 @@ func (t *timeType) count(instant time.Time) int64 {
 	return instant.Unix()*int64(time.Second/t.unit) + int64(instant.Nanosecond())/int64(t.unit)
 }
 
-func (t *timeType) decode(d *decoder, n *node) *mismatch.Error {
+func (t *timeType) decode(d *decoder, n *node) *schema.Mismatch {
 	count, err := d.integer(n.kind)
 	if err != nil {
 		return err
@@ -75,7 +75,7 @@ func (t *timeType) decode(d *decoder, n *node) *mismatch.Error {
 	return nil
 }
 
-func (t *timeType) encode(e *encoder, n *node, v *jsontree.Value) *mismatch.Error {
+func (t *timeType) encode(e *encoder, n *node, v *jsontree.Value) *schema.Mismatch {
 	if v.Kind == jsontree.Number {
 		return e.integer(n, v)
 	}
@@ -89,7 +89,7 @@ func (t *timeType) encode(e *encoder, n *node, v *jsontree.Value) *mismatch.Erro
 	}
 	count := t.count(instant)
 	if !t.instant(count).Equal(instant) || finerThanNanoseconds(v.Text) {
-		return mismatch.New("a %s cannot hold %s exactly", t.name, v.Text)
+		return schema.Mismatchf("a %s cannot hold %s exactly", t.name, v.Text)
 	}
 	e.out = binary.AppendVarint(e.out, count)
 	return nil

@@ -6,7 +6,6 @@ import (
 
 	validator "github.com/santhosh-tekuri/jsonschema/v6"
 
-	"github.com/kalda/kalda/internal/registry/mismatch"
 	"github.com/kalda/kalda/internal/registry/schema"
 )
 
@@ -33,7 +32,7 @@ func (s *parsed) checkReads(writer schema.Schema, lenient bool) (texts []string,
 	if c.writer, err = other.compile(); err != nil {
 		return nil, fmt.Errorf("the writer's schema: %w", err)
 	}
-	var reasons mismatch.List
+	var reasons schema.Mismatches
 	err = c.run(maxSteps, func() {
 		if reasons = c.schemas(c.reader.root, c.writer.root); len(reasons) == 0 {
 			reasons = c.dynamicTargets()
@@ -48,7 +47,7 @@ func (s *parsed) checkReads(writer schema.Schema, lenient bool) (texts []string,
 type pair struct{ reader, writer *term }
 
 type verdict struct {
-	reasons mismatch.List
+	reasons schema.Mismatches
 	reused  bool
 }
 
@@ -66,7 +65,7 @@ func (c *comparison) term(s *validator.Schema) *term {
 	return cmp.Or(c.reader.lookup(s), c.writer.lookup(s))
 }
 
-func (c *comparison) schemas(reader, writer *validator.Schema) mismatch.List {
+func (c *comparison) schemas(reader, writer *validator.Schema) schema.Mismatches {
 	return c.terms(c.term(reader), c.term(writer))
 }
 
@@ -76,7 +75,7 @@ func (c *comparison) accepts(reader, writer *validator.Schema) bool {
 
 // terms compares each pair once. While a pair is being compared, a recursive use assumes that it passes. If
 // it then fails, the passes that may rest on that assumption are forgotten.
-func (c *comparison) terms(reader, writer *term) mismatch.List {
+func (c *comparison) terms(reader, writer *term) schema.Mismatches {
 	c.spend(1)
 	if reader == trueTerm || writer == falseTerm {
 		return nil
@@ -107,7 +106,7 @@ func (c *comparison) terms(reader, writer *term) mismatch.List {
 }
 
 // decompose takes one operator apart. The cases that lose nothing come before those that must pick a part.
-func (c *comparison) decompose(reader, writer *term) (reasons mismatch.List) {
+func (c *comparison) decompose(reader, writer *term) (reasons schema.Mismatches) {
 	switch {
 	case reader == falseTerm:
 		reasons.Add("the writer allows a value here, and the reader allows none")
@@ -133,7 +132,7 @@ func (c *comparison) decompose(reader, writer *term) (reasons mismatch.List) {
 }
 
 // anyPair passes if one of the candidates does. Otherwise it returns the reasons of the closest.
-func (c *comparison) anyPair(candidates []pair) (closest mismatch.List) {
+func (c *comparison) anyPair(candidates []pair) (closest schema.Mismatches) {
 	closestIsAlike := false
 	for _, p := range candidates {
 		reasons := c.terms(p.reader, p.writer)
@@ -149,9 +148,9 @@ func (c *comparison) anyPair(candidates []pair) (closest mismatch.List) {
 }
 
 // choices compares a reader with a writer that has branches.
-func (c *comparison) choices(reader, writer *term) (reasons mismatch.List) {
+func (c *comparison) choices(reader, writer *term) (reasons schema.Mismatches) {
 	if reader.operator == oneOf && writer.operator == anyOf && len(reader.parts) > 1 && len(writer.parts) > 1 {
-		return mismatch.One("the reader has oneOf where the writer has anyOf")
+		return schema.OneMismatch("the reader has oneOf where the writer has anyOf")
 	}
 	mustPair := reader.isChoice() && reader.operator != anyType && writer.operator != anyType
 	if mustPair && c.canPair(reader.parts, writer.parts) {

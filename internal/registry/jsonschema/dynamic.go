@@ -5,7 +5,7 @@ import (
 
 	validator "github.com/santhosh-tekuri/jsonschema/v6"
 
-	"github.com/kalda/kalda/internal/registry/mismatch"
+	"github.com/kalda/kalda/internal/registry/schema"
 )
 
 // dynamicPlaces returns the dynamic anchors and references by location, if any such reference has a choice of
@@ -39,10 +39,10 @@ func dynamicPlaces(all []*validator.Schema) map[string]*validator.Schema {
 }
 
 // dynamicTargets compares all that a dynamic reference may lead to.
-func (c *comparison) dynamicTargets() (reasons mismatch.List) {
+func (c *comparison) dynamicTargets() (reasons schema.Mismatches) {
 	places := sortedKeys(c.reader.dynamic)
 	if !slices.Equal(places, sortedKeys(c.writer.dynamic)) {
-		return mismatch.One("the dynamic anchors or references differ, so the compatibility is unknown")
+		return schema.OneMismatch("the dynamic anchors or references differ, so the compatibility is unknown")
 	}
 	for _, place := range places {
 		reasons.Merge("["+withoutBase(place)+"]", c.schemas(c.reader.dynamic[place], c.writer.dynamic[place]))

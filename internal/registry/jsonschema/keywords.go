@@ -12,21 +12,21 @@ import (
 
 	validator "github.com/santhosh-tekuri/jsonschema/v6"
 
-	"github.com/kalda/kalda/internal/registry/mismatch"
+	"github.com/kalda/kalda/internal/registry/schema"
 )
 
 // keywordCheck compares the keywords of two schemas that have been freed of their combinations.
 type keywordCheck struct {
 	*comparison
 	r, w    *validator.Schema // of the reader and the writer
-	reasons mismatch.List
+	reasons schema.Mismatches
 }
 
-func (c *comparison) keywords(reader, writer *term) mismatch.List {
+func (c *comparison) keywords(reader, writer *term) schema.Mismatches {
 	writer = c.withInheritedType(writer)
 	widens := reader.typeName == "number" && writer.typeName == "integer"
 	if !reader.allows(writer.typeName) && !widens {
-		return mismatch.One("the reader requires the type %s, but the writer allows %s",
+		return schema.OneMismatch("the reader requires the type %s, but the writer allows %s",
 			reader.typeName, cmp.Or(writer.typeName, "any type"))
 	}
 	k := keywordCheck{comparison: c, r: reader.schema, w: writer.schema}

@@ -5,7 +5,7 @@ import (
 
 	validator "github.com/santhosh-tekuri/jsonschema/v6"
 
-	"github.com/kalda/kalda/internal/registry/mismatch"
+	"github.com/kalda/kalda/internal/registry/schema"
 )
 
 func (k *keywordCheck) objects() {
@@ -29,7 +29,7 @@ func (k *keywordCheck) objects() {
 	k.expect(k.accepts(r.PropertyNames, w.PropertyNames), "propertyNames")
 	for _, name := range k.missing(r.Required, required) {
 		if !k.hasDefault(r.Properties[name]) {
-			k.reasons.Merge(name, mismatch.One("only the reader requires the property, and it has no default"))
+			k.reasons.Merge(name, schema.OneMismatch("only the reader requires the property, and it has no default"))
 		}
 	}
 	for _, name := range sortedKeys(names) {
@@ -98,7 +98,7 @@ func (k *keywordCheck) matching(text string) child {
 
 // compareChild covers open, closed and partly open values alike: each of the reader's constraints on a child
 // must follow from one of the writer's.
-func (k *keywordCheck) compareChild(c child) (reasons mismatch.List) {
+func (k *keywordCheck) compareChild(c child) (reasons schema.Mismatches) {
 	for _, reader := range k.demanded(c) {
 		var candidates []pair
 		for _, writer := range k.written(c) {
@@ -109,7 +109,7 @@ func (k *keywordCheck) compareChild(c child) (reasons mismatch.List) {
 	return reasons
 }
 
-func (k *keywordCheck) property(name string) mismatch.List {
+func (k *keywordCheck) property(name string) schema.Mismatches {
 	c := k.named(name)
 	inBoth := k.r.Properties[name] != nil && k.w.Properties[name] != nil
 	if !inBoth && k.excuses(c) {
@@ -119,11 +119,11 @@ func (k *keywordCheck) property(name string) mismatch.List {
 	switch {
 	case len(reasons) == 0:
 	case len(c.constraints(k.r)) == 0:
-		return mismatch.One(`the writer allows the property, and "unevaluatedProperties" may reject it`)
+		return schema.OneMismatch(`the writer allows the property, and "unevaluatedProperties" may reject it`)
 	case k.written(c)[0] == anything:
-		return mismatch.One("only the reader defines the property, and the writer's object is open (additionalProperties is not false), so its data may hold any value there")
+		return schema.OneMismatch("only the reader defines the property, and the writer's object is open (additionalProperties is not false), so its data may hold any value there")
 	case c.constraints(k.r)[0] == nothing:
-		return mismatch.One("only the writer defines the property, and the reader's object is closed (additionalProperties is false)")
+		return schema.OneMismatch("only the writer defines the property, and the reader's object is closed (additionalProperties is false)")
 	}
 	return reasons
 }
@@ -146,7 +146,7 @@ func (k *keywordCheck) dependents() {
 	wanted, given := dependencies(r, r.DependentRequired), dependencies(w, w.DependentRequired)
 	for _, name := range sortedKeys(wanted) {
 		for _, other := range k.missing(wanted[name], given[name]) {
-			k.reasons.Merge(other, mismatch.One("only the reader requires the property along with %q", name))
+			k.reasons.Merge(other, schema.OneMismatch("only the reader requires the property along with %q", name))
 		}
 	}
 	accepted, written := dependencies(r, r.DependentSchemas), dependencies(w, w.DependentSchemas)

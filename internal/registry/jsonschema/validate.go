@@ -13,7 +13,6 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6/kind"
 
 	"github.com/kalda/kalda/internal/registry/jsontree"
-	"github.com/kalda/kalda/internal/registry/mismatch"
 	"github.com/kalda/kalda/internal/registry/schema"
 )
 
@@ -102,9 +101,9 @@ func (d *document) explain(err error) error {
 	}
 	cause := deepestCause(root)
 	bare := validator.ValidationError{ErrorKind: cause.ErrorKind}
-	problem := mismatch.New("%s", withoutBase(strings.TrimPrefix(bare.Error(), "at '': ")))
+	problem := schema.Mismatchf("%s", withoutBase(strings.TrimPrefix(bare.Error(), "at '': ")))
 	if format, ok := cause.ErrorKind.(*kind.Format); ok && errors.Is(format.Err, schema.ErrLimit) {
-		problem = mismatch.New("%w", format.Err)
+		problem = schema.Mismatchf("%w", format.Err)
 	}
 	at := d.tree
 	var segments []string

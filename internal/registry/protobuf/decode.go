@@ -13,7 +13,6 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/kalda/kalda/internal/registry/jsontree"
-	"github.com/kalda/kalda/internal/registry/mismatch"
 	"github.com/kalda/kalda/internal/registry/schema"
 )
 
@@ -64,7 +63,7 @@ func (d *decoder) close(bracket byte) {
 	d.out = append(d.out, bracket)
 }
 
-func (d *decoder) message(m *message, data []byte) *mismatch.Error {
+func (d *decoder) message(m *message, data []byte) *schema.Mismatch {
 	if d.depth == maxDepth {
 		return overLimit(maxDepth, "levels of messages")
 	}
@@ -84,13 +83,13 @@ func (d *decoder) message(m *message, data []byte) *mismatch.Error {
 	return err
 }
 
-func (d *decoder) object(m *message, items []item) *mismatch.Error {
+func (d *decoder) object(m *message, items []item) *schema.Mismatch {
 	d.out = append(d.out, '{')
 	for _, f := range m.fields {
 		var own []item
 		own, items = cutField(items, f.index)
 		if len(own) == 0 && f.isRequired {
-			return mismatch.New("the required field %s is missing", f.name)
+			return schema.Mismatchf("the required field %s is missing", f.name)
 		}
 		if len(own) == 0 && (f.hasPresence || f.descriptor.IsExtension()) {
 			continue
@@ -105,7 +104,7 @@ func (d *decoder) object(m *message, items []item) *mismatch.Error {
 	return nil
 }
 
-func (d *decoder) field(f *field, items []item) *mismatch.Error {
+func (d *decoder) field(f *field, items []item) *schema.Mismatch {
 	switch {
 	case f.isMap:
 		return d.entries(f.message, items)
@@ -130,12 +129,12 @@ func (d *decoder) field(f *field, items []item) *mismatch.Error {
 	return nil
 }
 
-func (d *decoder) packed(f *field, data []byte) *mismatch.Error {
+func (d *decoder) packed(f *field, data []byte) *schema.Mismatch {
 	for len(data) > 0 {
 		var it item
 		size := it.read(f.number, f.wireType, data)
 		if size < 0 {
-			return mismatch.New("an element is cut off or invalid")
+			return schema.Mismatchf("an element is cut off or invalid")
 		}
 		if err := d.value(f, &it); err != nil {
 			return err
@@ -149,7 +148,7 @@ func (d *decoder) packed(f *field, data []byte) *mismatch.Error {
 // span is the place of a map's entry in the output, including its comma.
 type span struct{ start, keyEnd, end int }
 
-func (d *decoder) entries(entry *message, items []item) *mismatch.Error {
+func (d *decoder) entries(entry *message, items []item) *schema.Mismatch {
 	d.out = append(d.out, '{')
 	spans := make([]span, 0, 8)
 	for _, it := range items {
@@ -194,12 +193,12 @@ func (d *decoder) sortEntries(spans []span) {
 	d.out = append(d.out[:start], d.out[end:]...)
 }
 
-func (d *decoder) value(f *field, it *item) *mismatch.Error {
+func (d *decoder) value(f *field, it *item) *schema.Mismatch {
 	if it.isCopy { // Each level of a message can need its own copy, so copies count as output.
 		d.outLimit -= len(it.data)
 	}
 	if len(d.out)+len(it.data) > d.outLimit {
-		return mismatch.New("%w: the value is too large as JSON", schema.ErrLimit)
+		return schema.Mismatchf("%w: the value is too large as JSON", schema.ErrLimit)
 	}
 	if f.message != nil {
 		return d.message(f.message, it.data)

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/kalda/kalda/internal/registry/jsontree"
-	"github.com/kalda/kalda/internal/registry/mismatch"
+	"github.com/kalda/kalda/internal/registry/schema"
 )
 
 type encoder struct {
@@ -44,17 +44,17 @@ func (s *parsed) Encode(dst, value []byte, messageName string) ([]byte, error) {
 	return e.out, nil
 }
 
-func expected(what string, v *jsontree.Value) *mismatch.Error {
+func expected(what string, v *jsontree.Value) *schema.Mismatch {
 	switch v.Kind {
 	case jsontree.String:
-		return mismatch.New("expected %s, but found %.50q", what, v.Text)
+		return schema.Mismatchf("expected %s, but found %.50q", what, v.Text)
 	case jsontree.Number:
-		return mismatch.New("expected %s, but found %.50s", what, v.Text)
+		return schema.Mismatchf("expected %s, but found %.50s", what, v.Text)
 	}
-	return mismatch.New("expected %s, but found %v", what, v.Kind)
+	return schema.Mismatchf("expected %s, but found %v", what, v.Kind)
 }
 
-func (e *encoder) message(m *message, v *jsontree.Value) *mismatch.Error {
+func (e *encoder) message(m *message, v *jsontree.Value) *schema.Mismatch {
 	e.depth++
 	defer func() { e.depth-- }()
 	e.steps += len(m.fields)
@@ -69,7 +69,7 @@ func (e *encoder) message(m *message, v *jsontree.Value) *mismatch.Error {
 	return e.object(m, v)
 }
 
-func (e *encoder) object(m *message, v *jsontree.Value) *mismatch.Error {
+func (e *encoder) object(m *message, v *jsontree.Value) *schema.Mismatch {
 	if v.Kind != jsontree.Object {
 		return expected("an object", v)
 	}
@@ -79,13 +79,13 @@ func (e *encoder) object(m *message, v *jsontree.Value) *mismatch.Error {
 		f := m.byName[member.Key]
 		switch {
 		case f == nil:
-			return mismatch.New("%s has no field %.100q", m.descriptor.FullName(), member.Key)
+			return schema.Mismatchf("%s has no field %.100q", m.descriptor.FullName(), member.Key)
 		case member.Kind == jsontree.Null && !f.canHoldNull():
 			continue
 		case values[f.index] != nil:
-			return mismatch.New("the field %s is given twice", f.name)
+			return schema.Mismatchf("the field %s is given twice", f.name)
 		case chosen[f.oneof] != nil:
-			return mismatch.New("%s and %s are in the same oneof", chosen[f.oneof].name, f.name)
+			return schema.Mismatchf("%s and %s are in the same oneof", chosen[f.oneof].name, f.name)
 		case f.oneof != nil:
 			chosen[f.oneof] = f
 		}
@@ -93,7 +93,7 @@ func (e *encoder) object(m *message, v *jsontree.Value) *mismatch.Error {
 	}
 	for i, f := range m.fields {
 		if values[i] == nil && f.isRequired {
-			return mismatch.New("the required field %s is missing", f.name)
+			return schema.Mismatchf("the required field %s is missing", f.name)
 		}
 		if values[i] == nil {
 			continue
@@ -103,13 +103,13 @@ func (e *encoder) object(m *message, v *jsontree.Value) *mismatch.Error {
 			return err.Under(f.name)
 		}
 		if f.number == 0 && len(e.out) > start { // Only a stored schema can have it.
-			return mismatch.New("the field %s has the number 0, which no record can hold", f.name)
+			return schema.Mismatchf("the field %s has the number 0, which no record can hold", f.name)
 		}
 	}
 	return nil
 }
 
-func (e *encoder) field(f *field, v *jsontree.Value) *mismatch.Error {
+func (e *encoder) field(f *field, v *jsontree.Value) *schema.Mismatch {
 	switch {
 	case f.isMap:
 		return e.entries(f, v)
@@ -139,7 +139,7 @@ func (e *encoder) end(start int) {
 	e.out = slices.Insert(e.out, start, protowire.AppendVarint(buffer[:0], uint64(len(e.out)-start))...)
 }
 
-func (e *encoder) list(f *field, v *jsontree.Value) *mismatch.Error {
+func (e *encoder) list(f *field, v *jsontree.Value) *schema.Mismatch {
 	if v.Kind != jsontree.Array {
 		return expected("an array", v)
 	}
@@ -157,7 +157,7 @@ func (e *encoder) list(f *field, v *jsontree.Value) *mismatch.Error {
 	return nil
 }
 
-func (e *encoder) entries(f *field, v *jsontree.Value) *mismatch.Error {
+func (e *encoder) entries(f *field, v *jsontree.Value) *schema.Mismatch {
 	if v.Kind != jsontree.Object {
 		return expected("an object", v)
 	}
@@ -180,7 +180,7 @@ func (e *encoder) entries(f *field, v *jsontree.Value) *mismatch.Error {
 }
 
 // tagged writes a tag and one value.
-func (e *encoder) tagged(f *field, v *jsontree.Value) (err *mismatch.Error) {
+func (e *encoder) tagged(f *field, v *jsontree.Value) (err *schema.Mismatch) {
 	e.out = protowire.AppendTag(e.out, f.number, f.wireType)
 	switch f.kind {
 	case protoreflect.GroupKind:
@@ -208,7 +208,7 @@ func (e *encoder) tagged(f *field, v *jsontree.Value) (err *mismatch.Error) {
 }
 
 // number writes a number, a boolean or an enum value without a tag.
-func (e *encoder) number(f *field, v *jsontree.Value) *mismatch.Error {
+func (e *encoder) number(f *field, v *jsontree.Value) *schema.Mismatch {
 	bits, ok := wireBits(f, v)
 	switch {
 	case !ok:

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/kalda/kalda/internal/registry/mismatch"
+	"github.com/kalda/kalda/internal/registry/schema"
 )
 
 // moreBytes is the continuation bit of a varint. Most tags and lengths lack it, and are read inline.
@@ -27,7 +27,7 @@ var zeroItem item
 
 // scan pushes a message's items on d.items, and returns them sorted by field. The caller pops them.
 // Like Google's parsers, it skips unknown fields and those with an unexpected wire type.
-func (d *decoder) scan(m *message, data []byte) ([]item, *mismatch.Error) {
+func (d *decoder) scan(m *message, data []byte) ([]item, *schema.Mismatch) {
 	const bytesPerStep = 16 // Nested groups and merged messages are passed over once for each level.
 	d.steps += 1 + len(m.fields) + len(data)/bytesPerStep
 	if d.steps > maxSteps {
@@ -42,13 +42,13 @@ func (d *decoder) scan(m *message, data []byte) ([]item, *mismatch.Error) {
 			number, wireType, tagSize = protowire.ConsumeTag(data)
 		}
 		if number < protowire.MinValidNumber {
-			return nil, mismatch.New("a field's tag is invalid")
+			return nil, schema.Mismatchf("a field's tag is invalid")
 		}
 		d.items = append(d.items, item{})
 		it := &d.items[len(d.items)-1]
 		size := it.read(number, wireType, data[tagSize:])
 		if size < 0 {
-			return nil, mismatch.New("field %d is cut off or invalid", number)
+			return nil, schema.Mismatchf("field %d is cut off or invalid", number)
 		}
 		data = data[tagSize+size:]
 		f := m.field(number)
@@ -151,6 +151,6 @@ func pair(m *message, items []item) (first, second *item) {
 	return combine(m.fields[0], own), combine(m.fields[1], rest)
 }
 
-func overLimit(limit int, what string) *mismatch.Error {
-	return mismatch.New("%w", limitError(limit, what))
+func overLimit(limit int, what string) *schema.Mismatch {
+	return schema.Mismatchf("%w", limitError(limit, what))
 }

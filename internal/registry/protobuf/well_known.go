@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/kalda/kalda/internal/registry/jsontree"
-	"github.com/kalda/kalda/internal/registry/mismatch"
+	"github.com/kalda/kalda/internal/registry/schema"
 )
 
 // form is how a message looks in JSON. Google's well-known types have forms of their own. A value that its
@@ -69,7 +69,7 @@ func (t typeTable) byURL(url string) *message {
 	return t[protoreflect.FullName(url[strings.LastIndexByte(url, '/')+1:])]
 }
 
-func (d *decoder) wellKnown(m *message, items []item) *mismatch.Error {
+func (d *decoder) wellKnown(m *message, items []item) *schema.Mismatch {
 	var text []byte // the output with a string appended, but for its closing quote
 	var ok bool
 	switch m.form {
@@ -102,7 +102,7 @@ func (d *decoder) wellKnown(m *message, items []item) *mismatch.Error {
 }
 
 // typed writes the content of an Any: "@type" and the message's members, or "value" if it has another form.
-func (d *decoder) typed(url []byte, m *message, data []byte) *mismatch.Error {
+func (d *decoder) typed(url []byte, m *message, data []byte) *schema.Mismatch {
 	d.out = jsontree.AppendString(append(d.out, `{"@type":`...), url)
 	if m.form != objectForm {
 		d.out = append(d.out, `,"value":`...)
@@ -182,7 +182,7 @@ var valueFields = [...]string{
 	jsontree.String: "string_value", jsontree.Array: "list_value", jsontree.Object: "struct_value",
 }
 
-func (e *encoder) wellKnown(m *message, v *jsontree.Value) *mismatch.Error {
+func (e *encoder) wellKnown(m *message, v *jsontree.Value) *schema.Mismatch {
 	switch {
 	case m.form == onlyFieldForm:
 		return e.field(m.fields[0], v)
@@ -216,17 +216,17 @@ func (e *encoder) wellKnown(m *message, v *jsontree.Value) *mismatch.Error {
 }
 
 // typed writes an Any.
-func (e *encoder) typed(m *message, v *jsontree.Value) *mismatch.Error {
+func (e *encoder) typed(m *message, v *jsontree.Value) *schema.Mismatch {
 	url := v.Get("@type")
 	inner := e.types.byURL(url.Text)
 	if inner == nil {
-		return mismatch.New("neither the schema nor its imports have the type %.200q", url.Text)
+		return schema.Mismatchf("neither the schema nor its imports have the type %.200q", url.Text)
 	}
 	members := slices.DeleteFunc(slices.Clone(v.Children), func(c *jsontree.Value) bool { return c == url })
 	content := &jsontree.Value{Kind: jsontree.Object, Children: members}
 	if inner.form != objectForm {
 		if content = v.Get("value"); content == nil || len(members) > 1 {
-			return mismatch.New(`expected the members "@type" and "value"`)
+			return schema.Mismatchf(`expected the members "@type" and "value"`)
 		}
 	}
 	if err := e.field(m.fields[0], url); err != nil {

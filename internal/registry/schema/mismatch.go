@@ -1,5 +1,4 @@
-// Package mismatch says where a value does not fit a schema, or one schema does not fit another.
-package mismatch
+package schema
 
 import (
 	"fmt"
@@ -11,25 +10,26 @@ const (
 	maxPath    = 500 // bytes, roughly
 )
 
-// Error is a message with the path of the value that it is about. The path grows from its end while a
-// recursive walk returns, so a walk that succeeds pays nothing, and a memoized result fits under any parent.
-type Error struct {
+// Mismatch says where a value does not fit a schema, or one schema does not fit another. It is a message
+// with the path of the value that it is about. The path grows from its end while a recursive walk returns,
+// so a walk that succeeds pays nothing, and a memoized result fits under any parent.
+type Mismatch struct {
 	segment string
-	inner   *Error
+	inner   *Mismatch
 
 	// Only the innermost has these. Most are never printed, because another branch of a union fits.
 	format string
 	args   []any
 }
 
-// New returns an error about the current value. Its arguments are those of fmt.Errorf.
-func New(format string, args ...any) *Error { return &Error{format: format, args: args} }
+// Mismatchf returns an error about the current value. Its arguments are those of fmt.Errorf.
+func Mismatchf(format string, args ...any) *Mismatch { return &Mismatch{format: format, args: args} }
 
 // Under returns e with a segment in front of its path: a field's name, or an index in brackets.
-func (e *Error) Under(segment string) *Error { return &Error{segment: segment, inner: e} }
+func (e *Mismatch) Under(segment string) *Mismatch { return &Mismatch{segment: segment, inner: e} }
 
 // Error returns a text such as "$.lines[2].price: expected a number".
-func (e *Error) Error() string {
+func (e *Mismatch) Error() string {
 	path := []byte("$")
 	for ; e.inner != nil && len(path) < maxPath; e = e.inner {
 		if !strings.HasPrefix(e.segment, "[") {
@@ -44,24 +44,26 @@ func (e *Error) Error() string {
 }
 
 // Unwrap returns the error without its path.
-func (e *Error) Unwrap() error {
+func (e *Mismatch) Unwrap() error {
 	for e.inner != nil {
 		e = e.inner
 	}
 	return fmt.Errorf(e.format, e.args...)
 }
 
-// List holds the first 20 reasons why two schemas are incompatible.
-type List []*Error
+// Mismatches holds the first 20 reasons why two schemas are incompatible.
+type Mismatches []*Mismatch
 
-// One returns a list of one reason.
-func One(format string, args ...any) List { return List{New(format, args...)} }
+// OneMismatch returns a list of one reason.
+func OneMismatch(format string, args ...any) Mismatches {
+	return Mismatches{Mismatchf(format, args...)}
+}
 
 // Add appends a reason about the current value.
-func (l *List) Add(format string, args ...any) { l.Merge("", One(format, args...)) }
+func (l *Mismatches) Add(format string, args ...any) { l.Merge("", OneMismatch(format, args...)) }
 
 // Merge appends the reasons about a child, or about the current value if segment is empty.
-func (l *List) Merge(segment string, reasons List) {
+func (l *Mismatches) Merge(segment string, reasons Mismatches) {
 	for _, e := range reasons[:min(len(reasons), maxReasons-len(*l))] {
 		if segment != "" {
 			e = e.Under(segment)
@@ -71,7 +73,7 @@ func (l *List) Merge(segment string, reasons List) {
 }
 
 // Strings returns the text of each reason.
-func (l *List) Strings() []string {
+func (l *Mismatches) Strings() []string {
 	var texts []string
 	for _, e := range *l {
 		texts = append(texts, e.Error())
