@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/balance"
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // serverTimeoutMillis is below requestTimeout, so that the server's answer comes first.
@@ -21,11 +22,11 @@ const serverTimeoutMillis = 10_000
 
 // act carries out one step. No move starts unless its throttles are in place.
 func (b *Balancer) act(ctx context.Context, v *View, executor *balance.Executor, a *balance.Actions) error {
-	var ids []balance.PartitionID
+	var ids []ident.TopicPartition
 	for _, m := range a.Start {
 		ids = append(ids, m.ID)
 	}
-	var unchanged map[balance.PartitionID]bool
+	var unchanged map[ident.TopicPartition]bool
 	failed := map[int32]error{}
 	refused, err := b.alterThrottles(ctx, a.Throttle, false, failed)
 	executor.RatesNotSet(slices.Collect(maps.Keys(failed)))
@@ -119,9 +120,9 @@ func (b *Balancer) reportRefusals(executor *balance.Executor, refused map[string
 // readUnchanged reads the partitions again, and reports which of them are still as in the view. A
 // reassignment replaces whatever is in flight and takes no condition, so this must come directly before it.
 func (b *Balancer) readUnchanged(
-	ctx context.Context, v *View, ids []balance.PartitionID,
-) (map[balance.PartitionID]bool, error) {
-	unchanged := map[balance.PartitionID]bool{}
+	ctx context.Context, v *View, ids []ident.TopicPartition,
+) (map[ident.TopicPartition]bool, error) {
+	unchanged := map[ident.TopicPartition]bool{}
 	if len(ids) == 0 {
 		return unchanged, nil
 	}
@@ -145,7 +146,7 @@ func (b *Balancer) readUnchanged(
 }
 
 func (b *Balancer) cancel(
-	ctx context.Context, v *View, executor *balance.Executor, ids []balance.PartitionID,
+	ctx context.Context, v *View, executor *balance.Executor, ids []ident.TopicPartition,
 ) error {
 	unchanged, err := b.readUnchanged(ctx, v, ids)
 	if err != nil {
@@ -169,8 +170,8 @@ func (b *Balancer) cancel(
 // reassign returns the controller's refusals of single partitions.
 func (b *Balancer) reassign(
 	ctx context.Context, moves []balance.Move,
-) (map[balance.PartitionID]error, error) {
-	refusals := map[balance.PartitionID]error{}
+) (map[ident.TopicPartition]error, error) {
+	refusals := map[ident.TopicPartition]error{}
 	if len(moves) == 0 {
 		return refusals, nil
 	}
@@ -187,7 +188,7 @@ func (b *Balancer) reassign(
 		}
 		t := &req.Topics[position[m.ID.Topic]]
 		t.Partitions = append(t.Partitions,
-			kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: m.ID.Index, Replicas: m.To})
+			kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: m.ID.Partition, Replicas: m.To})
 	}
 	resp, err := ask[*kmsg.AlterPartitionAssignmentsResponse](ctx, b, b.controller, req)
 	if err != nil {
@@ -196,7 +197,7 @@ func (b *Balancer) reassign(
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			if err := codeError("reassign", p.ErrorCode, p.ErrorMessage); err != nil {
-				refusals[balance.PartitionID{Topic: t.Topic, Index: p.Partition}] = errors.Unwrap(err)
+				refusals[ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = errors.Unwrap(err)
 			}
 		}
 	}
@@ -204,7 +205,7 @@ func (b *Balancer) reassign(
 }
 
 // elect asks for preferred elections. The next view shows which of them took place.
-func (b *Balancer) elect(ctx context.Context, ids []balance.PartitionID) error {
+func (b *Balancer) elect(ctx context.Context, ids []ident.TopicPartition) error {
 	if len(ids) == 0 {
 		return nil // A null list would mean all partitions.
 	}
@@ -214,7 +215,7 @@ func (b *Balancer) elect(ctx context.Context, ids []balance.PartitionID) error {
 			req.Topics = append(req.Topics, kmsg.ElectLeadersRequestTopic{Topic: id.Topic})
 		}
 		t := &req.Topics[len(req.Topics)-1]
-		t.Partitions = append(t.Partitions, id.Index)
+		t.Partitions = append(t.Partitions, id.Partition)
 	}
 	resp, err := ask[*kmsg.ElectLeadersResponse](ctx, b, b.controller, req)
 	if err != nil {
@@ -281,7 +282,7 @@ func (b *Balancer) readEmptiedLists(
 	var fresh View
 	for _, l := range changes {
 		if l.Empties {
-			fresh.Partitions = append(fresh.Partitions, balance.Partition{ID: balance.PartitionID{Topic: l.Topic}})
+			fresh.Partitions = append(fresh.Partitions, balance.Partition{ID: ident.TopicPartition{Topic: l.Topic}})
 		}
 	}
 	err := b.readTopicConfigs(ctx, &fresh, false)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/core/balance"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/peer/request"
 )
@@ -69,8 +70,8 @@ func (b *Balancer) read(ctx context.Context) (*View, error) {
 	return v, b.readTopicConfigs(ctx, v, uncleanDefault)
 }
 
-func indexPartitions(all []balance.Partition) map[balance.PartitionID]*balance.Partition {
-	parts := make(map[balance.PartitionID]*balance.Partition, len(all))
+func indexPartitions(all []balance.Partition) map[ident.TopicPartition]*balance.Partition {
+	parts := make(map[ident.TopicPartition]*balance.Partition, len(all))
 	for i := range all {
 		parts[all[i].ID] = &all[i]
 	}
@@ -81,7 +82,7 @@ func indexPartitions(all []balance.Partition) map[balance.PartitionID]*balance.P
 func (b *Balancer) readPartitions(ctx context.Context, topics []string) ([]balance.Partition, error) {
 	// The list is read on both sides of the metadata. Otherwise a reassignment that begins or ends between
 	// the two would look like a partition with more replicas.
-	reassigning := map[balance.PartitionID]reassignment{}
+	reassigning := map[ident.TopicPartition]reassignment{}
 	if err := b.readReassignments(ctx, reassigning); err != nil {
 		return nil, err
 	}
@@ -316,7 +317,7 @@ func fileRateOf(c kmsg.DescribeConfigsResponseResourceConfig) int64 {
 
 type reassignment = kmsg.ListPartitionReassignmentsResponseTopicPartition
 
-func (b *Balancer) readReassignments(ctx context.Context, into map[balance.PartitionID]reassignment) error {
+func (b *Balancer) readReassignments(ctx context.Context, into map[ident.TopicPartition]reassignment) error {
 	req := &kmsg.ListPartitionReassignmentsRequest{TimeoutMillis: serverTimeoutMillis}
 	resp, err := ask[*kmsg.ListPartitionReassignmentsResponse](ctx, b, b.controller, req)
 	if err != nil {
@@ -324,7 +325,7 @@ func (b *Balancer) readReassignments(ctx context.Context, into map[balance.Parti
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			into[balance.PartitionID{Topic: t.Topic, Index: p.Partition}] = p
+			into[ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p
 		}
 	}
 	return codeError("list the reassignments", resp.ErrorCode, resp.ErrorMessage)
@@ -345,7 +346,7 @@ func (b *Balancer) readMetadata(ctx context.Context, topics []string) (parts []b
 		}
 		for _, p := range t.Partitions {
 			parts = append(parts, balance.Partition{
-				ID:     balance.PartitionID{Topic: *t.Topic, Index: p.Partition},
+				ID:     ident.TopicPartition{Topic: *t.Topic, Partition: p.Partition},
 				Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR,
 			})
 		}
@@ -354,7 +355,7 @@ func (b *Balancer) readMetadata(ctx context.Context, topics []string) (parts []b
 	return parts, nil
 }
 
-func (v *View) addSizes(r brokerReport, parts map[balance.PartitionID]*balance.Partition) {
+func (v *View) addSizes(r brokerReport, parts map[ident.TopicPartition]*balance.Partition) {
 	v.cordons[r.ID] = r.dirs.Version >= 5
 	if len(r.Disks) == 0 && !r.Drain {
 		v.Warnings = append(v.Warnings, fmt.Sprintf("Broker %d does not report its free space, so moves to it are not checked for disk space.", r.ID))
@@ -363,7 +364,7 @@ func (v *View) addSizes(r brokerReport, parts map[balance.PartitionID]*balance.P
 		for _, t := range d.Topics {
 			for _, log := range t.Partitions {
 				v.unlisted[t.Topic] = true // until read finds it in the metadata
-				p := parts[balance.PartitionID{Topic: t.Topic, Index: log.Partition}]
+				p := parts[ident.TopicPartition{Topic: t.Topic, Partition: log.Partition}]
 				if p == nil || log.IsFuture || !slices.Contains(p.Replicas, r.ID) {
 					continue
 				}

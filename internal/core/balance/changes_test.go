@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // stopCopy starts to drain a broker's only partition, and lets the copy stop at the given size. It returns
@@ -129,9 +131,9 @@ func TestALoopRelievesADiskWhileAnotherMoveIsSlow(t *testing.T) {
 			return 100
 		}
 		m.steps(100)
-		c.partition(PartitionID{"t", 4}).Size, c.Brokers[4].Disks[0].Used = 30_000, 99_000
+		c.partition(ident.TopicPartition{Topic: "t", Partition: 4}).Size, c.Brokers[4].Disks[0].Used = 30_000, 99_000
 		m.steps(3600)
-		if len(c.Holders(5)) > 0 && c.Holders(5)[0] == (PartitionID{"t", 4}) {
+		if len(c.Holders(5)) > 0 && c.Holders(5)[0] == (ident.TopicPartition{Topic: "t", Partition: 4}) {
 			t.Errorf("slow=%v: after an hour broker 5 is still 99%% full and holds t-4: %+v", slow, m.loopStatus)
 		}
 	}
@@ -187,9 +189,9 @@ func TestALoopRelievesADiskWhileAMoveWaitsBehindSlowOnes(t *testing.T) {
 			return 100
 		}
 		m.steps(100)
-		c.partition(PartitionID{"t", 4}).Size, c.Brokers[4].Disks[0].Used = 30_000, 99_000
+		c.partition(ident.TopicPartition{Topic: "t", Partition: 4}).Size, c.Brokers[4].Disks[0].Used = 30_000, 99_000
 		m.steps(3600)
-		if slices.Contains(c.Holders(5), PartitionID{"t", 4}) {
+		if slices.Contains(c.Holders(5), ident.TopicPartition{Topic: "t", Partition: 4}) {
 			t.Errorf("%d slow partitions: after an hour broker 5 is still 99%% full and holds t-4: %+v", hot, m.loopStatus.Status)
 		}
 	}
@@ -251,10 +253,10 @@ func TestAMoveThatLacksARateLeavesItsTurnToOthers(t *testing.T) {
 	c := newCluster(4, 0)
 	c.Brokers[2].Down = true
 	c.Partitions = []Partition{
-		{ID: PartitionID{"urgent", 0}, Leader: 1, Replicas: []NodeID{1, 2, 3}, ISR: []NodeID{1}},
-		{ID: PartitionID{"other", 0}, Leader: 1, Replicas: []NodeID{1, 3}, ISR: []NodeID{1, 3}},
-		{ID: PartitionID{"stays", 0}, Leader: 2, Replicas: []NodeID{2}, ISR: []NodeID{2}},
-		{ID: PartitionID{"stays", 1}, Leader: 2, Replicas: []NodeID{2}, ISR: []NodeID{2}},
+		{ID: ident.TopicPartition{Topic: "urgent", Partition: 0}, Leader: 1, Replicas: []NodeID{1, 2, 3}, ISR: []NodeID{1}},
+		{ID: ident.TopicPartition{Topic: "other", Partition: 0}, Leader: 1, Replicas: []NodeID{1, 3}, ISR: []NodeID{1, 3}},
+		{ID: ident.TopicPartition{Topic: "stays", Partition: 0}, Leader: 2, Replicas: []NodeID{2}, ISR: []NodeID{2}},
+		{ID: ident.TopicPartition{Topic: "stays", Partition: 1}, Leader: 2, Replicas: []NodeID{2}, ISR: []NodeID{2}},
 	}
 	goals := Goals{MaxDiskPercent: 85, Remove: []NodeID{3}}
 	e, now := NewExecutor(Config{Goals: goals, Rate: testRate, MovesPerBroker: 1}), time.Unix(1, 0)

@@ -1,9 +1,9 @@
 package balance
 
 import (
-	"cmp"
 	"slices"
-	"strconv"
+
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // NodeID is a broker's id.
@@ -43,22 +43,9 @@ type Broker struct {
 // Disk is the space of a volume, in bytes.
 type Disk struct{ Capacity, Used int64 }
 
-// PartitionID names a partition.
-type PartitionID struct {
-	Topic string
-	Index int32
-}
-
-func (id PartitionID) String() string { return id.Topic + "-" + strconv.Itoa(int(id.Index)) }
-
-// Compare orders partitions by topic and index.
-func (id PartitionID) Compare(other PartitionID) int {
-	return cmp.Or(cmp.Compare(id.Topic, other.Topic), cmp.Compare(id.Index, other.Index))
-}
-
 // Partition is a partition's state.
 type Partition struct {
-	ID               PartitionID
+	ID               ident.TopicPartition
 	Leader           NodeID   // negative if it is offline
 	Replicas         []NodeID // during a reassignment, both the old and the new ones
 	ISR              []NodeID
@@ -112,7 +99,7 @@ func (p *Partition) moveInFlight() Move {
 func (p *Partition) bytesLeft(to NodeID) int64 { return max(p.Size-p.Copied[to], 0) }
 
 // Holders returns the partitions that have a replica on the broker, or are about to.
-func (c *Cluster) Holders(broker NodeID) (ids []PartitionID) {
+func (c *Cluster) Holders(broker NodeID) (ids []ident.TopicPartition) {
 	for i := range c.Partitions {
 		if p := &c.Partitions[i]; slices.Contains(p.Replicas, broker) {
 			ids = append(ids, p.ID)

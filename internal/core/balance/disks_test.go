@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 func TestADrainCountsAllDisksOfItsDestination(t *testing.T) {
@@ -41,7 +43,7 @@ func TestARunFillsSeveralDisksButNoneBeyondTheLimit(t *testing.T) {
 		if shared {
 			b.Disks, b.Lookalikes = disks[:1], disks[1:]
 		}
-		m, dirOf := newModel(t, c, 1), map[PartitionID]int{}
+		m, dirOf := newModel(t, c, 1), map[ident.TopicPartition]int{}
 		m.cfg.MovesPerBroker = 1 + r.IntN(20)
 		m.speed = func(p *Partition) int64 {
 			if _, placed := dirOf[p.ID]; !placed {
@@ -63,7 +65,7 @@ func TestARunFillsSeveralDisksButNoneBeyondTheLimit(t *testing.T) {
 }
 
 // failDisk loses every second replica of a broker, and returns those that have another replica.
-func (m *model) failDisk(id NodeID) (lost []PartitionID) {
+func (m *model) failDisk(id NodeID) (lost []ident.TopicPartition) {
 	m.Brokers[id-1].FailedDisk = true
 	for i, held := range m.Holders(id) {
 		if p := m.partition(held); i%2 == 0 {

@@ -6,6 +6,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // Defaults of Config.
@@ -55,9 +57,9 @@ func (c *Config) balancesAll() bool {
 // topic's moves, and a failure of one broker's rates only the copies that need them.
 type Actions struct {
 	Throttle   ThrottleChanges
-	Cancel     []PartitionID
+	Cancel     []ident.TopicPartition
 	Start      []Move
-	Elect      []PartitionID // preferred elections
+	Elect      []ident.TopicPartition // preferred elections
 	Unthrottle ThrottleChanges
 }
 
@@ -83,7 +85,7 @@ type Status struct {
 type Executor struct {
 	cfg      Config
 	pending  []Move
-	running  map[PartitionID]*flight
+	running  map[ident.TopicPartition]*flight
 	blocked  []Blocked
 	overfull []NodeID
 	notes    []string
@@ -95,10 +97,10 @@ type Executor struct {
 	downSince  map[NodeID]time.Time
 	wasUp      map[NodeID]bool
 	wasLagging map[replicaID]bool // out of sync at the first step; nil before it
-	failures   map[PartitionID]int
-	excluded   map[PartitionID]string
-	elections  map[PartitionID]int // attempts; has an entry for each partition that is watched
-	lackRates  []NodeID            // see RatesNotSet
+	failures   map[ident.TopicPartition]int
+	excluded   map[ident.TopicPartition]string
+	elections  map[ident.TopicPartition]int // attempts; has an entry for each partition that is watched
+	lackRates  []NodeID                     // see RatesNotSet
 
 	growth     Growth
 	idleAt     time.Time        // the first step, or the latest that began with no move in flight
@@ -129,16 +131,16 @@ const (
 )
 
 type replicaID struct {
-	partition PartitionID
+	partition ident.TopicPartition
 	broker    NodeID
 }
 
 // NewExecutor returns an Executor that plans at its first step.
 func NewExecutor(cfg Config) *Executor {
 	return &Executor{
-		cfg: cfg, outdated: true, running: map[PartitionID]*flight{}, downSince: map[NodeID]time.Time{},
-		wasUp: map[NodeID]bool{}, failures: map[PartitionID]int{}, excluded: map[PartitionID]string{},
-		elections: map[PartitionID]int{},
+		cfg: cfg, outdated: true, running: map[ident.TopicPartition]*flight{}, downSince: map[NodeID]time.Time{},
+		wasUp: map[NodeID]bool{}, failures: map[ident.TopicPartition]int{},
+		excluded: map[ident.TopicPartition]string{}, elections: map[ident.TopicPartition]int{},
 	}
 }
 
@@ -148,7 +150,7 @@ type step struct {
 	now     time.Time
 	cluster *Cluster
 	brokers map[NodeID]*Broker
-	parts   map[PartitionID]*Partition
+	parts   map[ident.TopicPartition]*Partition
 	actions Actions
 	status  Status
 }
@@ -157,7 +159,7 @@ type step struct {
 func (e *Executor) Step(now time.Time, c *Cluster) (Actions, Status) {
 	s := &step{
 		Executor: e, now: now, cluster: c, brokers: map[NodeID]*Broker{},
-		parts: make(map[PartitionID]*Partition, len(c.Partitions)),
+		parts: make(map[ident.TopicPartition]*Partition, len(c.Partitions)),
 	}
 	s.observe()
 	e.growth.Observe(now, c)
@@ -186,7 +188,7 @@ func (e *Executor) Step(now time.Time, c *Cluster) (Actions, Status) {
 
 // NotStarted reports that a move of the last step certainly did not start. With a refusal by the controller
 // it counts as a failure; without one it is tried again.
-func (e *Executor) NotStarted(id PartitionID, refusal string) {
+func (e *Executor) NotStarted(id ident.TopicPartition, refusal string) {
 	f := e.running[id]
 	if f == nil {
 		return
@@ -201,7 +203,7 @@ func (e *Executor) NotStarted(id PartitionID, refusal string) {
 
 // Forbidden reports that a policy of the cluster has refused a move of the last step. The answer would stay
 // the same, so the partition is not tried again.
-func (e *Executor) Forbidden(id PartitionID, refusal string) {
+func (e *Executor) Forbidden(id ident.TopicPartition, refusal string) {
 	e.failures[id] = maxAttempts
 	e.NotStarted(id, refusal)
 }
@@ -234,7 +236,7 @@ func (e *Executor) AwaitsMoves() bool { return e.awaited() > 0 }
 // HasMoves reports whether moves are planned or awaited.
 func (e *Executor) HasMoves() bool { return len(e.pending)+e.awaited() > 0 }
 
-func (e *Executor) fail(id PartitionID, why string) {
+func (e *Executor) fail(id ident.TopicPartition, why string) {
 	delete(e.running, id)
 	e.outdated = true
 	e.failures[id]++

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // A copy ends only if it is faster than its partition is written. A leader also charges its throttle with
@@ -122,7 +124,7 @@ const maxSafeShare = 0.7
 // reportOutrunMoves names the moves whose own writes explain a stall, once for each stall. They are not
 // cancelled: the writes may be a burst, and the copy is then worth keeping.
 func (s *step) reportOutrunMoves() {
-	for _, id := range slices.SortedFunc(maps.Keys(s.running), PartitionID.Compare) {
+	for _, id := range slices.SortedFunc(maps.Keys(s.running), ident.TopicPartition.Compare) {
 		f := s.running[id]
 		if !s.status.Stalled {
 			f.reportedOutrun = false
@@ -152,7 +154,7 @@ func (s *step) howToRaise(t throttleID) string {
 
 // AddHazards marks the plan's moves that may not end with the throttles that a run would use.
 func (g *Growth) AddHazards(plan *Plan, c *Cluster, cfg *Config) {
-	brokers, parts := map[NodeID]*Broker{}, map[PartitionID]*Partition{}
+	brokers, parts := map[NodeID]*Broker{}, map[ident.TopicPartition]*Partition{}
 	for i := range c.Brokers {
 		brokers[c.Brokers[i].ID] = &c.Brokers[i]
 	}
@@ -200,10 +202,10 @@ const exhaustedShare = 0.9
 // crowdedOut returns the moves that must make way, because the writes to all that are in flight use up a
 // throttle. They are those that hasBandwidth would not let start now. The order is the same at each step,
 // since a hindrance has to last.
-func (s *step) crowdedOut() map[PartitionID]hindrance {
+func (s *step) crowdedOut() map[ident.TopicPartition]hindrance {
 	total, kept := s.currentTraffic().upkeep, &traffic{upkeep: map[throttleID]int64{}}
-	crowded := map[PartitionID]hindrance{}
-	for _, id := range slices.SortedFunc(maps.Keys(s.running), PartitionID.Compare) {
+	crowded := map[ident.TopicPartition]hindrance{}
+	for _, id := range slices.SortedFunc(maps.Keys(s.running), ident.TopicPartition.Compare) {
 		f, p := s.running[id], s.parts[id]
 		if p == nil || s.hindranceOf(p).why != "" || s.outruns(&f.Move) {
 			continue

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // flight is a move that was started.
@@ -40,7 +42,7 @@ type hindrance struct {
 // followMoves notes the moves that have ended, and gives up those that cannot.
 func (s *step) followMoves() {
 	crowded := s.crowdedOut()
-	for _, id := range slices.SortedFunc(maps.Keys(s.running), PartitionID.Compare) {
+	for _, id := range slices.SortedFunc(maps.Keys(s.running), ident.TopicPartition.Compare) {
 		f, p := s.running[id], s.parts[id]
 		f.abandoned = false
 		switch {
@@ -175,7 +177,7 @@ func (s *step) giveUpIfStuck(f *flight, p *Partition, h hindrance) {
 }
 
 // WhyCancelled returns the reason for an entry of the last step's Actions.Cancel.
-func (e *Executor) WhyCancelled(id PartitionID) string { return e.running[id].stuck.why }
+func (e *Executor) WhyCancelled(id ident.TopicPartition) string { return e.running[id].stuck.why }
 
 // safeToCancel reports whether the old replicas suffice. Cancelling deletes the new ones, and where unclean
 // elections are enabled the controller does that even to the only replica in sync. The view is a moment old,

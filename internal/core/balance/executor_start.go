@@ -6,6 +6,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // traffic is the copying that each broker is busy with, whoever started it.
@@ -15,7 +17,7 @@ type traffic struct {
 	upkeep             map[throttleID]int64 // see step.upkeep
 	// lagging has the brokers of replicas that have left the ISR during the run, and of their leaders. They
 	// are overloaded or catching up after a restart, and more copies would make it worse.
-	lagging map[NodeID]PartitionID
+	lagging map[NodeID]ident.TopicPartition
 	// lists has the topics with copies that the run waits for, and how long their lists will be in this step.
 	lists map[string]listBytes
 }
@@ -39,7 +41,7 @@ func (s *step) currentTraffic() *traffic {
 	t := &traffic{
 		sending: map[NodeID]int{}, receiving: map[NodeID]int{},
 		outgoing: map[NodeID]int64{}, incoming: map[NodeID]int64{},
-		upkeep: map[throttleID]int64{}, lagging: map[NodeID]PartitionID{}, lists: map[string]listBytes{},
+		upkeep: map[throttleID]int64{}, lagging: map[NodeID]ident.TopicPartition{}, lists: map[string]listBytes{},
 	}
 	for _, f := range s.running {
 		if !f.abandoned {

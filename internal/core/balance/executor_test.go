@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // model is a cluster that obeys an Executor, one second at a time. Each step checks that every copy of ours
@@ -16,8 +18,8 @@ type model struct {
 	*Executor
 	t       *testing.T
 	now     time.Time
-	speed   func(*Partition) int64 // bytes that a new replica copies in a second
-	foreign map[PartitionID]bool   // the operator's moves
+	speed   func(*Partition) int64        // bytes that a new replica copies in a second
+	foreign map[ident.TopicPartition]bool // the operator's moves
 	last    Actions
 	status  Status
 	copies  int
@@ -35,7 +37,7 @@ func newModel(t *testing.T, c *Cluster, remove ...NodeID) *model {
 	goals := Goals{MaxDiskPercent: 85, Remove: remove}
 	cfg := Config{Goals: goals, Rate: testRate, MovesPerBroker: 2, DownTimeout: time.Minute}
 	return &model{
-		Cluster: c, Executor: NewExecutor(cfg), t: t, now: time.Unix(1, 0), foreign: map[PartitionID]bool{},
+		Cluster: c, Executor: NewExecutor(cfg), t: t, now: time.Unix(1, 0), foreign: map[ident.TopicPartition]bool{},
 		speed: func(*Partition) int64 { return 100 },
 	}
 }
@@ -110,7 +112,7 @@ func (m *model) configure(changes ThrottleChanges, remove bool) {
 func (m *model) throttles(p *Partition, side Side, id NodeID) bool {
 	list := m.Throttled[p.ID.Topic][side]
 	return m.Brokers[id-1].Rates[side] > 0 &&
-		(slices.Contains(list, "*") || slices.Contains(list, listEntry(0, p.ID.Index, id)))
+		(slices.Contains(list, "*") || slices.Contains(list, listEntry(0, p.ID.Partition, id)))
 }
 
 func (m *model) replicate(p *Partition) {
@@ -235,7 +237,7 @@ func TestNoMoveStartsAtABrokerWhoseReplicasLeaveTheISR(t *testing.T) {
 	m := growing(t)
 	m.add("other", 0, 0, 1, 4)
 	m.steps(2)
-	p := m.partition(PartitionID{"other", 0})
+	p := m.partition(ident.TopicPartition{Topic: "other", Partition: 0})
 	p.ISR = []NodeID{1}
 	if m.steps(30); m.copies != 2 || !strings.Contains(m.status.Waiting, "other-0 has left the ISR") {
 		t.Fatalf("%d copies, %+v", m.copies, m.status)
@@ -354,7 +356,7 @@ func TestARunEndsIfTheControllerRefusesToCancel(t *testing.T) {
 
 func TestAMarkFitsOnlyItsOwnMove(t *testing.T) {
 	m := newModel(t, newCluster(4, 0))
-	ours := Move{ID: PartitionID{"t", 0}, From: []NodeID{1, 2}, To: []NodeID{3, 2}}
+	ours := Move{ID: ident.TopicPartition{Topic: "t", Partition: 0}, From: []NodeID{1, 2}, To: []NodeID{3, 2}}
 	m.Throttled["t"] = [2][]string{FollowerSide: {ours.mark(CommandOwner)}}
 	for i, move := range [][2][]NodeID{
 		{{1, 2}, {3, 2}}, {{1, 2}, {2, 3}}, {{1, 2}, {1, 2, 3}}, {{1, 2}, {3}}, {{4, 2}, {3, 2}}, {{2}, {3, 2}},
@@ -380,9 +382,9 @@ func TestTheOperatorsThrottlesAndMovesAreLeftAlone(t *testing.T) {
 	m := growing(t)
 	m.addTopic("all", 8, 1, 0, sized(1000))
 	for i := range 8 {
-		m.partition(PartitionID{"all", int32(i)}).Replicas[0] = 1
-		m.partition(PartitionID{"all", int32(i)}).ISR[0] = 1
-		m.partition(PartitionID{"all", int32(i)}).Leader = 1
+		m.partition(ident.TopicPartition{Topic: "all", Partition: int32(i)}).Replicas[0] = 1
+		m.partition(ident.TopicPartition{Topic: "all", Partition: int32(i)}).ISR[0] = 1
+		m.partition(ident.TopicPartition{Topic: "all", Partition: int32(i)}).Leader = 1
 	}
 	m.addBrokers(1, 0)
 	m.kill(5)
@@ -395,7 +397,7 @@ func TestTheOperatorsThrottlesAndMovesAreLeftAlone(t *testing.T) {
 	}
 	before := fmt.Sprint(m.Throttled, m.Brokers)
 	m.steps(5)
-	m.speed = func(p *Partition) int64 { return int64(5 + p.ID.Index) }
+	m.speed = func(p *Partition) int64 { return int64(5 + p.ID.Partition) }
 	m.finish()
 	if after := fmt.Sprint(m.Throttled, m.Brokers); after != before || !theirs.Reassigning() || m.copies == 0 {
 		t.Errorf("before: %s\nafter:  %s\n%+v", before, after, theirs)
@@ -505,7 +507,7 @@ func TestAFullDiskIsRelievedOnceThoughItsSpaceIsFreedLate(t *testing.T) {
 		c := newCluster(2, 0)
 		c.Brokers[0].Disks, c.Brokers[1].Disks = []Disk{{1000, 900}}, []Disk{{100_000, 900}}
 		c.addTopic("t", 18, 1, 0, sized(100))
-		m, disk, lastHeld := newModel(t, c), &c.Brokers[0].Disks[0], map[PartitionID]int{}
+		m, disk, lastHeld := newModel(t, c), &c.Brokers[0].Disks[0], map[ident.TopicPartition]int{}
 		for second := 0; second < 100 && !m.status.Done; second++ {
 			m.step()
 			for _, id := range c.Holders(1) {

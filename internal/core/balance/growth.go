@@ -1,6 +1,10 @@
 package balance
 
-import "time"
+import (
+	"time"
+
+	"github.com/kalda/kalda/internal/format/ident"
+)
 
 // growthWindow is the time over which Growth averages.
 const growthWindow = 10 * time.Second
@@ -8,7 +12,7 @@ const growthWindow = 10 * time.Second
 // Growth estimates from successive views how fast each partition is written. The zero value is ready to use.
 type Growth struct {
 	observedAt time.Time
-	partitions map[PartitionID]partitionGrowth // those of the last view that were not empty
+	partitions map[ident.TopicPartition]partitionGrowth // those of the last view that were not empty
 }
 
 type partitionGrowth struct {
@@ -23,7 +27,7 @@ type partitionGrowth struct {
 // one in which a replica has returned, whose log may be far larger than the others.
 func (g *Growth) Observe(now time.Time, c *Cluster) {
 	elapsed := now.Sub(g.observedAt)
-	next := make(map[PartitionID]partitionGrowth, len(g.partitions))
+	next := make(map[ident.TopicPartition]partitionGrowth, len(g.partitions))
 	for i := range c.Partitions {
 		p := &c.Partitions[i]
 		if p.Size == 0 {
@@ -42,4 +46,4 @@ func (g *Growth) Observe(now time.Time, c *Cluster) {
 	g.observedAt, g.partitions = now, next
 }
 
-func (g *Growth) rate(id PartitionID) int64 { return int64(g.partitions[id].rate) }
+func (g *Growth) rate(id ident.TopicPartition) int64 { return int64(g.partitions[id].rate) }

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // In seconds, which are the model's steps.
@@ -203,7 +205,7 @@ func TestSmallChangesOfSizeAtTheDiskLimitMoveNothing(t *testing.T) {
 }
 
 func TestLeftoverThrottlesAreThoseOfALoopsFinishedMoves(t *testing.T) {
-	moving := Partition{ID: PartitionID{"t", 0}, Replicas: []NodeID{1, 2}, Adding: []NodeID{2}}
+	moving := Partition{ID: ident.TopicPartition{Topic: "t", Partition: 0}, Replicas: []NodeID{1, 2}, Adding: []NodeID{2}}
 	move := moving.moveInFlight()
 	own := []string{"0:2", "800000000:2", move.mark(LoopOwner)}
 	others := []string{"1:2", "2:2", "1000000002:2"} // an operator's and a command's

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // DefaultMaxDiskPercent is the default of Goals.MaxDiskPercent.
@@ -58,7 +60,7 @@ func (r Reason) String() string {
 // Move gives a partition other replicas, or another preferred leader. It replaces several replicas at once if
 // need be, because the controller refuses a target that keeps a cordoned broker.
 type Move struct {
-	ID       PartitionID
+	ID       ident.TopicPartition
 	From, To []NodeID
 	Size     int64 // of one replica
 	Reason   Reason
@@ -72,7 +74,7 @@ func (m *Move) Added() []NodeID { return without(m.To, m.From) }
 
 // Blocked is a partition that cannot be moved.
 type Blocked struct {
-	ID  PartitionID
+	ID  ident.TopicPartition
 	Why string
 }
 
@@ -117,7 +119,7 @@ func NewPlan(c *Cluster, goals Goals) Plan { return planExcept(c, goals, Command
 // planExcept is NewPlan with some partitions blocked for the given reasons, and with the bytes that each
 // broker is about to free.
 func planExcept(
-	c *Cluster, goals Goals, owner Owner, excluded map[PartitionID]string, freeing map[NodeID]int64,
+	c *Cluster, goals Goals, owner Owner, excluded map[ident.TopicPartition]string, freeing map[NodeID]int64,
 ) Plan {
 	l := newLayout(c, goals)
 	var plan Plan

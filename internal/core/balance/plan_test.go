@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 var defaultGoals = Goals{MaxDiskPercent: DefaultMaxDiskPercent}
@@ -30,7 +32,7 @@ func (c *Cluster) addBrokers(n, racks int) {
 
 func (c *Cluster) add(topic string, index int, size int64, replicas ...NodeID) *Partition {
 	c.Partitions = append(c.Partitions, Partition{
-		ID: PartitionID{topic, int32(index)}, Leader: replicas[0], Replicas: replicas, ISR: slices.Clone(replicas),
+		ID: ident.TopicPartition{Topic: topic, Partition: int32(index)}, Leader: replicas[0], Replicas: replicas, ISR: slices.Clone(replicas),
 		Size: size,
 	})
 	return &c.Partitions[len(c.Partitions)-1]
@@ -49,7 +51,7 @@ func (c *Cluster) addTopic(name string, partitions, factor, start int, size func
 
 func sized(n int64) func() int64 { return func() int64 { return n } }
 
-func (c *Cluster) partition(id PartitionID) *Partition {
+func (c *Cluster) partition(id ident.TopicPartition) *Partition {
 	return &c.Partitions[slices.IndexFunc(c.Partitions, func(p Partition) bool { return p.ID == id })]
 }
 

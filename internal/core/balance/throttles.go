@@ -91,7 +91,7 @@ func listEntry(mark int, partition int32, broker NodeID) string {
 // mark returns the entry that identifies the move. Brokers parse the checksum as an id, so it has 31 bits.
 func (m *Move) mark(o Owner) string {
 	sum := crc32.ChecksumIEEE(fmt.Append(nil, slices.Sorted(slices.Values(m.From)), m.To))
-	return listEntry(marksOf[o].move, m.ID.Index, NodeID(sum&math.MaxInt32))
+	return listEntry(marksOf[o].move, m.ID.Partition, NodeID(sum&math.MaxInt32))
 }
 
 // marksMove reports whether the cluster's configuration marks the partition's reassignment as ours.
@@ -132,7 +132,7 @@ func (n listBytes) plus(m *Move, o Owner) listBytes {
 	n[FollowerSide] += len(m.mark(o)) + 1
 	for side, brokers := range [][]NodeID{LeaderSide: m.From, FollowerSide: m.Added()} {
 		for _, id := range brokers {
-			n[side] += len(listEntry(0, m.ID.Index, id)) + len(listEntry(marksOf[o].entry, m.ID.Index, id)) + 2
+			n[side] += len(listEntry(0, m.ID.Partition, id)) + len(listEntry(marksOf[o].entry, m.ID.Partition, id)) + 2
 		}
 	}
 	return n
@@ -245,7 +245,7 @@ func (o Owner) wantedThrottles(
 			list, entries := c.Throttled[m.ID.Topic][side], entriesOf(listID{m.ID.Topic, Side(side)})
 			for _, id := range brokers {
 				involved[id] = true
-				entry, mark := listEntry(0, m.ID.Index, id), listEntry(marksOf[o].entry, m.ID.Index, id)
+				entry, mark := listEntry(0, m.ID.Partition, id), listEntry(marksOf[o].entry, m.ID.Partition, id)
 				if !slices.Contains(list, entry) || slices.Contains(list, mark) { // Otherwise it is the operator's.
 					entries[entry], entries[mark] = true, true
 				}

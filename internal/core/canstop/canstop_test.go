@@ -6,9 +6,10 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/core/zab"
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
-var orders = PartitionID{"orders", 0}
+var orders = ident.TopicPartition{Topic: "orders", Partition: 0}
 
 func seesAll(string) bool { return true }
 
@@ -24,12 +25,12 @@ func quorumOf(voters, members int64) *Quorum {
 // healthy returns five brokers that all vote, with one partition that is led by its first replica.
 func healthy(minISR int, replicas ...int32) *Cluster {
 	c := &Cluster{
-		Quorum: quorumOf(5, 5), Brokers: map[int32]*Broker{}, Moves: map[PartitionID]Move{}, SeesAnyTopic: true,
+		Quorum: quorumOf(5, 5), Brokers: map[int32]*Broker{}, Moves: map[ident.TopicPartition]Move{}, SeesAnyTopic: true,
 	}
 	for id := range int32(5) {
 		c.Brokers[id+1] = &Broker{
-			Partitions: map[PartitionID]Partition{orders: {replicas[0], replicas, replicas, minISR}},
-			FirstEnds:  map[PartitionID]int64{orders: 7}, LastEnds: map[PartitionID]int64{orders: 7},
+			Partitions: map[ident.TopicPartition]Partition{orders: {replicas[0], replicas, replicas, minISR}},
+			FirstEnds:  map[ident.TopicPartition]int64{orders: 7}, LastEnds: map[ident.TopicPartition]int64{orders: 7},
 		}
 	}
 	return c
@@ -146,10 +147,10 @@ func TestQuorum_EverySetOfVoters(t *testing.T) {
 }
 
 func TestVerdict_TextIsBoundedAndHidesTopics(t *testing.T) {
-	texts := map[PartitionID]string{}
+	texts := map[ident.TopicPartition]string{}
 	for i := range 30 {
-		texts[PartitionID{fmt.Sprint("secret", i), 0}] = "a"
-		texts[PartitionID{"secret", int32(i)}] = fmt.Sprint("b", i)
+		texts[ident.TopicPartition{Topic: fmt.Sprint("secret", i), Partition: 0}] = "a"
+		texts[ident.TopicPartition{Topic: "secret", Partition: int32(i)}] = fmt.Sprint("b", i)
 	}
 	v := Verdict{Obstacles: groupByText(texts)}
 	want(t, v, false, "and 20 more)")

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // Cluster is what has been observed of a Kafka cluster since the question was asked.
@@ -13,7 +15,7 @@ type Cluster struct {
 	Quorum  *Quorum           // nil in ZooKeeper mode
 	Brokers map[int32]*Broker // those that are not fenced; nil for one that did not answer
 	// Moves has an entry for each reassignment.
-	Moves map[PartitionID]Move
+	Moves map[ident.TopicPartition]Move
 	// SeesAnyTopic says that the user may describe a topic of an arbitrary name.
 	SeesAnyTopic bool
 }
@@ -30,9 +32,9 @@ type Broker struct {
 	CannotReach  []int32 // brokers that it fails to fetch from
 
 	// Partitions is its own view of the partitions that have a replica on the node in question.
-	Partitions map[PartitionID]Partition
+	Partitions map[ident.TopicPartition]Partition
 	// FirstEnds and LastEnds are the end offsets of its working replicas, in the first and the last reading.
-	FirstEnds, LastEnds map[PartitionID]int64
+	FirstEnds, LastEnds map[ident.TopicPartition]int64
 }
 
 // Partition is a partition's metadata.
@@ -59,7 +61,7 @@ func (c *Cluster) Decide(node int32) Verdict {
 	if len(witnesses) == 0 {
 		return Unknown(v.Node, "no broker with current metadata answers at its advertised address", false)
 	}
-	obstacles, notes := map[PartitionID]string{}, map[PartitionID]string{}
+	obstacles, notes := map[ident.TopicPartition]string{}, map[ident.TopicPartition]string{}
 	for _, witness := range witnesses {
 		for id, p := range c.Brokers[witness].Partitions {
 			exists = true
@@ -102,7 +104,7 @@ func (c *Cluster) lacksMetadata(broker int32) bool {
 }
 
 // obstacle returns why a partition cannot do without the node, or "".
-func (c *Cluster) obstacle(node int32, id PartitionID, p Partition) string {
+func (c *Cluster) obstacle(node int32, id ident.TopicPartition, p Partition) string {
 	if p.MinISR < 1 {
 		return "cannot tell: min.insync.replicas is unknown"
 	}
@@ -157,7 +159,7 @@ func without(ids []int32, drop ...int32) []int32 {
 }
 
 // replicaFault returns why a replica cannot be relied on while the node is stopped, or "".
-func (c *Cluster) replicaFault(replica, node int32, id PartitionID, p Partition) string {
+func (c *Cluster) replicaFault(replica, node int32, id ident.TopicPartition, p Partition) string {
 	b, isListed := c.Brokers[replica]
 	switch {
 	case !isListed:

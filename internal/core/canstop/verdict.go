@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 const (
@@ -12,16 +14,10 @@ const (
 	maxLines = 20 // obstacles in that text, and notes
 )
 
-// PartitionID names a partition.
-type PartitionID struct {
-	Topic string
-	Index int32
-}
-
 // Reason is a statement about the cluster, or about some partitions. Its Text never names a topic.
 type Reason struct {
 	Text       string
-	Partitions []PartitionID
+	Partitions []ident.TopicPartition
 }
 
 // Verdict says whether a node can stop.
@@ -100,7 +96,7 @@ func (v Verdict) Text(sees func(topic string) bool) string {
 }
 
 // describePartitions counts sorted partitions, and names their first topics.
-func describePartitions(partitions []PartitionID, sees func(string) bool) string {
+func describePartitions(partitions []ident.TopicPartition, sees func(string) bool) string {
 	if len(partitions) == 0 {
 		return ""
 	}
@@ -126,15 +122,13 @@ func describePartitions(partitions []PartitionID, sees func(string) bool) string
 }
 
 // groupByText returns one Reason for the partitions that have the same text, in a fixed order.
-func groupByText(texts map[PartitionID]string) (reasons []Reason) {
-	groups := map[string][]PartitionID{}
+func groupByText(texts map[ident.TopicPartition]string) (reasons []Reason) {
+	groups := map[string][]ident.TopicPartition{}
 	for id, text := range texts {
 		groups[text] = append(groups[text], id)
 	}
 	for text, ids := range groups {
-		slices.SortFunc(ids, func(a, b PartitionID) int {
-			return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Index, b.Index))
-		})
+		slices.SortFunc(ids, ident.TopicPartition.Compare)
 		reasons = append(reasons, Reason{text, ids})
 	}
 	slices.SortFunc(reasons, func(a, b Reason) int { return cmp.Compare(a.Text, b.Text) })

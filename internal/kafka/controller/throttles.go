@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/balance"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/textfile"
 	"github.com/kalda/kalda/internal/quorum"
 )
@@ -75,7 +76,7 @@ func throttlesOf(img *meta.Image) *balance.Cluster {
 		}
 		for i, p := range t.Partitions {
 			c.Partitions = append(c.Partitions, balance.Partition{
-				ID:       balance.PartitionID{Topic: t.Name, Index: int32(i)},
+				ID:       ident.TopicPartition{Topic: t.Name, Partition: int32(i)},
 				Replicas: meta.ConvertIDs[int32](p.Replicas),
 				Adding:   meta.ConvertIDs[int32](p.Adding),
 				Removing: meta.ConvertIDs[int32](p.Removing),

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/canstop"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/peer/request"
 	"github.com/kalda/kalda/internal/query/healthquery"
@@ -114,13 +115,13 @@ func hasHiddenTopics(ctx context.Context, broker kmsg.Requestor, md *kmsg.Metada
 // partitionsOn returns a broker's view of the partitions that have a replica on a node.
 func partitionsOn(
 	ctx context.Context, broker kmsg.Requestor, md *kmsg.MetadataResponse, node int32,
-) (map[canstop.PartitionID]canstop.Partition, error) {
-	partitions := map[canstop.PartitionID]canstop.Partition{}
+) (map[ident.TopicPartition]canstop.Partition, error) {
+	partitions := map[ident.TopicPartition]canstop.Partition{}
 	var topics []string
 	for _, t := range md.Topics {
 		for _, p := range t.Partitions {
 			if t.Topic != nil && slices.Contains(p.Replicas, node) {
-				id := canstop.PartitionID{Topic: *t.Topic, Index: p.Partition}
+				id := ident.TopicPartition{Topic: *t.Topic, Partition: p.Partition}
 				partitions[id] = canstop.Partition{Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR}
 				topics = append(topics, id.Topic)
 			}
@@ -152,8 +153,9 @@ func (s *survey) rereadEnds(ctx context.Context) {
 
 // readEnds returns where a broker's working replicas of some partitions end.
 func readEnds(
-	ctx context.Context, broker kmsg.Requestor, self int32, partitions map[canstop.PartitionID]canstop.Partition,
-) (map[canstop.PartitionID]int64, error) {
+	ctx context.Context, broker kmsg.Requestor, self int32,
+	partitions map[ident.TopicPartition]canstop.Partition,
+) (map[ident.TopicPartition]int64, error) {
 	const (
 		debuggingReplica = -2 // Followers answer it too, and with the log's end instead of the high watermark.
 		latest           = -1
@@ -162,10 +164,10 @@ func readEnds(
 	for id, p := range partitions {
 		if slices.Contains(p.Replicas, self) {
 			byTopic[id.Topic] = append(byTopic[id.Topic],
-				kmsg.ListOffsetsRequestTopicPartition{Partition: id.Index, Timestamp: latest, CurrentLeaderEpoch: -1})
+				kmsg.ListOffsetsRequestTopicPartition{Partition: id.Partition, Timestamp: latest, CurrentLeaderEpoch: -1})
 		}
 	}
-	ends := map[canstop.PartitionID]int64{}
+	ends := map[ident.TopicPartition]int64{}
 	if len(byTopic) == 0 {
 		return ends, nil
 	}
@@ -181,7 +183,7 @@ func readEnds(
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			if p.ErrorCode == 0 {
-				ends[canstop.PartitionID{Topic: t.Topic, Index: p.Partition}] = p.Offset
+				ends[ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p.Offset
 			}
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/kalda/kalda/internal/core/canstop"
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/peer"
@@ -107,7 +108,7 @@ func (c Cluster) askThrough(ctx context.Context, addr string, node int32) (v can
 	defer links.Close()
 	s := &survey{node: node, brokers: map[int32]kmsg.Requestor{}}
 	s.SeesAnyTopic = !deniesTopic(md)
-	s.Moves = map[canstop.PartitionID]canstop.Move{}
+	s.Moves = map[ident.TopicPartition]canstop.Move{}
 	for _, b := range md.Brokers {
 		at, isOverridden := c.Addrs[b.NodeID]
 		if !isOverridden {
@@ -180,7 +181,7 @@ func (s *survey) addMoves(ctx context.Context) error {
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			id := canstop.PartitionID{Topic: t.Topic, Index: p.Partition}
+			id := ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}
 			s.Moves[id] = canstop.Move{
 				Adding: p.AddingReplicas, Removing: slices.Concat(s.Moves[id].Removing, p.RemovingReplicas),
 			}

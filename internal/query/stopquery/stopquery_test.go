@@ -13,6 +13,7 @@ import (
 
 	"github.com/kalda/kalda/internal/access"
 	"github.com/kalda/kalda/internal/core/canstop"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/query/kafkaquery"
 )
 
@@ -54,7 +55,7 @@ func TestHandler_AsksAnewAndNamesTopicsOnlyAfterALogin(t *testing.T) {
 		verdict.Restart = canstop.RestartFails
 		want("/", nil, http.StatusOK, false)
 		want("/?restart=true", nil, http.StatusServiceUnavailable, false)
-		verdict.Obstacles = []canstop.Reason{{Partitions: []canstop.PartitionID{{Topic: "secret"}}}}
+		verdict.Obstacles = []canstop.Reason{{Partitions: []ident.TopicPartition{{Topic: "secret"}}}}
 		for _, user := range []*access.User{nil, access.Unrestricted(), {Name: "without rights"}} {
 			want("/", user, http.StatusServiceUnavailable, false)
 		}

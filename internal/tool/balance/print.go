@@ -83,13 +83,13 @@ func planObjects(plan *balance.Plan) []cli.Object {
 	var objects []cli.Object
 	for _, m := range plan.Moves {
 		objects = append(objects, cli.Object{
-			"topic": m.ID.Topic, "partition": m.ID.Index, "blocked": false, "reason": m.Reason.String(),
+			"topic": m.ID.Topic, "partition": m.ID.Partition, "blocked": false, "reason": m.Reason.String(),
 			"from": m.From, "to": m.To, "bytes_to_copy": int64(len(m.Added())) * m.Size, "hazards": m.Hazards,
 		})
 	}
 	for _, b := range plan.Blocked {
 		objects = append(objects, cli.Object{
-			"topic": b.ID.Topic, "partition": b.ID.Index, "blocked": true, "reason": b.Why,
+			"topic": b.ID.Topic, "partition": b.ID.Partition, "blocked": true, "reason": b.Why,
 		})
 	}
 	return objects
