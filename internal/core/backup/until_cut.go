@@ -7,6 +7,7 @@ import (
 	"github.com/kalda/kalda/internal/core/cut"
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/backupfile"
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // PlanCut undoes the transactions that a plan's time limit divides. The driver passes each chunk of the
@@ -14,7 +15,7 @@ import (
 type PlanCut struct {
 	timeline *Timeline
 	plan     *backupfile.Manifest
-	names    map[backupfile.LogID]mirror.Partition // by the plan's logs
+	names    map[backupfile.LogID]ident.TopicPartition // by the plan's logs
 	limit    *cut.Limit
 }
 
@@ -23,10 +24,12 @@ func (l *Timeline) NewPlanCut(plan *backupfile.Manifest) *PlanCut {
 	if !l.addsTransactions {
 		return nil
 	}
-	c := &PlanCut{timeline: l, plan: plan, names: map[backupfile.LogID]mirror.Partition{}, limit: cut.NewLimit()}
+	c := &PlanCut{
+		timeline: l, plan: plan, names: map[backupfile.LogID]ident.TopicPartition{}, limit: cut.NewLimit(),
+	}
 	for _, t := range plan.Topics {
 		for i, p := range t.Partitions {
-			c.names[p.Log] = mirror.Partition{Topic: t.Name, Index: int32(i)}
+			c.names[p.Log] = ident.TopicPartition{Topic: t.Name, Partition: int32(i)}
 		}
 	}
 	return c
@@ -52,7 +55,7 @@ func (c *PlanCut) Add(pack backupfile.PackID, chunk backupfile.Chunk) {
 	name, isPlanned := c.names[h.entry.Log]
 	end := h.entry.End
 	if !isPlanned { // It was created after the time, but a transaction that began earlier can reach it.
-		name, end = mirror.Partition{Topic: h.topic, Index: -1 - int32(h.entry.Log)}, 0
+		name, end = ident.TopicPartition{Topic: h.topic, Partition: -1 - int32(h.entry.Log)}, 0
 	}
 	var base backupfile.Partition
 	if first := h.spans[0]; first.point.isBase {
@@ -67,7 +70,7 @@ func (c *PlanCut) Apply() (notes []string) {
 	producers := backupfile.Undone{}
 	for name, undone := range decision.Undone {
 		maps.Copy(producers, undone)
-		p := &c.plan.Topic(name.Topic).Partitions[name.Index]
+		p := &c.plan.Topic(name.Topic).Partitions[name.Partition]
 		for producer, offset := range p.Undone {
 			undone.Add(producer, offset)
 		}

@@ -6,15 +6,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/backupfile"
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // modelBackup takes the steps of a Window's driver, while the producers go on.
 type modelBackup struct {
 	*model
 	window     *Window
-	partitions []mirror.Partition
+	partitions []ident.TopicPartition
 	exact      bool // It may read the positions' log.
 	asks       bool // It may ask the coordinators.
 	read       map[Key]int64
@@ -46,7 +46,7 @@ func beginBackup(m *model) *modelBackup {
 	return b
 }
 
-func (b *modelBackup) extend() (ends map[mirror.Partition]int64) {
+func (b *modelBackup) extend() (ends map[ident.TopicPartition]int64) {
 	b.window.OnReading(b.watermarks(b.partitions))
 	b.pass()
 	for _, x := range b.current {
@@ -56,7 +56,7 @@ func (b *modelBackup) extend() (ends map[mirror.Partition]int64) {
 	}
 	for range b.IntN(4) {
 		_, active := b.window.Partitions()
-		slices.SortFunc(active, mirror.Partition.Compare)
+		slices.SortFunc(active, ident.TopicPartition.Compare)
 		b.window.OnReading(b.watermarks(active))
 	}
 	b.window.OnReading(b.watermarks(b.partitions))
@@ -129,10 +129,10 @@ func TestWindowRefusesALogThatHasChanged(t *testing.T) {
 	p := dataLogs[0]
 	for want, change := range map[string]func(*Window){
 		"compacted":     func(w *Window) { w.OnBatches(p, nil, 5, 6) },
-		"gone back":     func(w *Window) { w.OnReading(map[mirror.Partition]int64{p: 4}) },
-		"to their ends": func(w *Window) { w.OnReading(map[mirror.Partition]int64{p: 6}) },
+		"gone back":     func(w *Window) { w.OnReading(map[ident.TopicPartition]int64{p: 4}) },
+		"to their ends": func(w *Window) { w.OnReading(map[ident.TopicPartition]int64{p: 6}) },
 	} {
-		w := NewWindow(map[mirror.Partition]int64{p: 5})
+		w := NewWindow(map[ident.TopicPartition]int64{p: 5})
 		change(w)
 		if _, err := w.Decide(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
@@ -179,7 +179,7 @@ func TestDescriptionIsBounded(t *testing.T) {
 	doubts := Doubts{}
 	for producer := range int64(150) {
 		for i := range int32(10) {
-			doubts.Add(producer, mirror.Partition{Topic: "a", Index: i}, int64(i)-1)
+			doubts.Add(producer, ident.TopicPartition{Topic: "a", Partition: i}, int64(i)-1)
 		}
 	}
 	text := strings.Join(Describe(doubts.Sorted()), "\n")

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 const (
@@ -21,16 +21,16 @@ const (
 type Doubt struct {
 	Producer int64 // its id in the source
 	// Offsets has, for each partition where the transaction was seen, one of its offsets or else -1.
-	Offsets map[mirror.Partition]int64
+	Offsets map[ident.TopicPartition]int64
 }
 
 // Doubts collects the Offsets of each Doubt, by producer.
-type Doubts map[int64]map[mirror.Partition]int64
+type Doubts map[int64]map[ident.TopicPartition]int64
 
 // Add notes a place of a producer's last transaction.
-func (d Doubts) Add(producer int64, p mirror.Partition, offset int64) {
+func (d Doubts) Add(producer int64, p ident.TopicPartition, offset int64) {
 	if d[producer] == nil {
-		d[producer] = map[mirror.Partition]int64{}
+		d[producer] = map[ident.TopicPartition]int64{}
 	}
 	d[producer][p] = offset
 }
@@ -57,13 +57,13 @@ func Describe(doubts []Doubt) (lines []string) {
 
 func (d Doubt) places() string {
 	var places []string
-	for i, p := range slices.SortedFunc(maps.Keys(d.Offsets), mirror.Partition.Compare) {
+	for i, p := range slices.SortedFunc(maps.Keys(d.Offsets), ident.TopicPartition.Compare) {
 		if i == maxNamedPartitions {
 			places = append(places, fmt.Sprintf("and %d more", len(d.Offsets)-i))
 			break
 		}
 		switch offset := d.Offsets[p]; {
-		case p.Index < 0: // The restore leaves this partition out.
+		case p.Partition < 0: // The restore leaves this partition out.
 			places = append(places, "topic "+p.Topic)
 		case offset >= 0:
 			places = append(places, fmt.Sprintf("%v at offset %d", p, offset))
@@ -77,7 +77,7 @@ func (d Doubt) places() string {
 // writer is one producer in one partition.
 type writer struct {
 	producer  int64
-	partition mirror.Partition
+	partition ident.TopicPartition
 }
 
 // Ends finds the transactions at risk in a copy without a cut. Those are the open ones, and those that were
@@ -91,7 +91,7 @@ type Ends struct {
 func NewEnds(sinceMs int64) *Ends { return &Ends{sinceMs: sinceMs, atRisk: map[writer]int64{}} }
 
 // Add takes a partition's next batches.
-func (e *Ends) Add(p mirror.Partition, batches []byte) {
+func (e *Ends) Add(p ident.TopicPartition, batches []byte) {
 	for v := range views(batches) {
 		w := writer{v.ProducerID(), p}
 		switch {

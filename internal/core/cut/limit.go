@@ -5,8 +5,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/backupfile"
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 const (
@@ -18,7 +18,7 @@ const (
 
 // commit is a commit marker.
 type commit struct {
-	partition mirror.Partition
+	partition ident.TopicPartition
 	offset    int64
 	ms        int64
 	recordMs  int64 // of the batch before it, or -1
@@ -53,7 +53,7 @@ func NewLimit() *Limit {
 
 // Add takes a partition's next batches, of which those before end are restored. The transactions that an
 // earlier restore point commits stay committed; point is zero if there is none.
-func (l *Limit) Add(p mirror.Partition, batches []byte, point backupfile.Partition, end int64) {
+func (l *Limit) Add(p ident.TopicPartition, batches []byte, point backupfile.Partition, end int64) {
 	for v := range views(batches) {
 		w, offset := writer{v.ProducerID(), p}, int64(v.BaseOffset())
 		if !v.Transactional() || l.ended[w] {
@@ -141,7 +141,7 @@ func (l *Limit) Decide() Decision {
 func startOfTransaction(commits []commit) (first int, certain bool) {
 	last := commits[len(commits)-1]
 	ownEpoch := slices.ContainsFunc(commits, func(c commit) bool { return c.ownEpoch && c.epoch == last.epoch })
-	partitions := map[mirror.Partition]bool{}
+	partitions := map[ident.TopicPartition]bool{}
 	longestPause, oldestRecord := int64(-1), int64(math.MaxInt64)
 	for i := len(commits) - 1; i > 0; i-- {
 		before, c := commits[i-1], commits[i]

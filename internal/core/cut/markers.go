@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"iter"
 
-	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/backupfile"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
@@ -73,15 +73,15 @@ func Undo(batches []byte, undone backupfile.Undone) []byte {
 
 // Decision is a cut.
 type Decision struct {
-	Undone map[mirror.Partition]backupfile.Undone
+	Undone map[ident.TopicPartition]backupfile.Undone
 	// Doubts are the transactions that may be torn all the same, sorted by producer.
 	Doubts []Doubt
 }
 
 // undo undoes a producer's transactions in a partition, from the marker at an offset on.
-func (d *Decision) undo(p mirror.Partition, producer, offset int64) {
+func (d *Decision) undo(p ident.TopicPartition, producer, offset int64) {
 	if d.Undone == nil {
-		d.Undone = map[mirror.Partition]backupfile.Undone{}
+		d.Undone = map[ident.TopicPartition]backupfile.Undone{}
 	}
 	if d.Undone[p] == nil {
 		d.Undone[p] = backupfile.Undone{}

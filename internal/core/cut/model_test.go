@@ -7,14 +7,14 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
 var (
-	positionsLog = mirror.Partition{Topic: OffsetsTopic}
-	dataLogs     = []mirror.Partition{{Topic: "a"}, {Topic: "b"}, {Topic: "c"}, {Topic: "d"}}
+	positionsLog = ident.TopicPartition{Topic: OffsetsTopic}
+	dataLogs     = []ident.TopicPartition{{Topic: "a"}, {Topic: "b"}, {Topic: "c"}, {Topic: "d"}}
 	allLogs      = append(slices.Clone(dataLogs), positionsLog)
 )
 
@@ -24,8 +24,8 @@ type transaction struct {
 	epoch    int16
 	aborted  bool
 	// unwritten and unmarked are the partitions of its remaining batches and markers.
-	unwritten, unmarked []mirror.Partition
-	firsts, markers     map[mirror.Partition]int64
+	unwritten, unmarked []ident.TopicPartition
+	firsts, markers     map[ident.TopicPartition]int64
 
 	key      Key // zero unless it commits a position
 	position int64
@@ -44,7 +44,7 @@ type model struct {
 	oldClients   bool // They keep their epoch from one transaction to the next.
 	pace         int  // the most steps between two observations
 	nowMs        int64
-	logs         map[mirror.Partition][]entry
+	logs         map[ident.TopicPartition][]entry
 	current      [3]*transaction // by producer
 	transactions []*transaction
 	positions    map[Key]int64
@@ -53,7 +53,7 @@ type model struct {
 func newModel(t *testing.T, seed uint64) *model {
 	m := &model{
 		Rand: rand.New(rand.NewPCG(seed, 0)), t: t,
-		logs: map[mirror.Partition][]entry{}, positions: map[Key]int64{},
+		logs: map[ident.TopicPartition][]entry{}, positions: map[Key]int64{},
 	}
 	m.oldClients, m.pace = m.IntN(2) == 0, 1+m.IntN(6)
 	return m
@@ -79,7 +79,7 @@ func (m *model) run(steps int) {
 func (m *model) begin(producer int) *transaction {
 	x := &transaction{
 		producer: int64(producer), aborted: m.IntN(6) == 0,
-		firsts: map[mirror.Partition]int64{}, markers: map[mirror.Partition]int64{},
+		firsts: map[ident.TopicPartition]int64{}, markers: map[ident.TopicPartition]int64{},
 	}
 	if previous := m.current[producer]; previous != nil && !m.oldClients {
 		x.epoch = previous.epoch + 1
@@ -127,7 +127,7 @@ func (m *model) writeMarker(x *transaction) {
 	m.append(p, x, meta, batch.Record{Key: record.ControlKey(kind)})
 }
 
-func (m *model) append(p mirror.Partition, x *transaction, meta batch.Meta, r batch.Record) {
+func (m *model) append(p ident.TopicPartition, x *transaction, meta batch.Meta, r batch.Record) {
 	meta.BaseOffset, meta.BaseTimestamp = batch.Offset(m.end(p)), m.nowMs
 	meta.ProducerID, meta.Transactional = x.producer, true
 	bytes, err := batch.Build(nil, meta, []batch.Record{r})
@@ -137,14 +137,14 @@ func (m *model) append(p mirror.Partition, x *transaction, meta batch.Meta, r ba
 	m.logs[p] = append(m.logs[p], entry{bytes, m.nowMs, x})
 }
 
-func (x *transaction) hasMarker(p mirror.Partition) bool {
+func (x *transaction) hasMarker(p ident.TopicPartition) bool {
 	_, has := x.markers[p]
 	return has
 }
 
-func (m *model) end(p mirror.Partition) int64 { return int64(len(m.logs[p])) }
+func (m *model) end(p ident.TopicPartition) int64 { return int64(len(m.logs[p])) }
 
-func (m *model) openIn(p mirror.Partition) (open []*transaction) {
+func (m *model) openIn(p ident.TopicPartition) (open []*transaction) {
 	for _, x := range m.current {
 		if x != nil && slices.Contains(x.unmarked, p) {
 			open = append(open, x)
@@ -153,7 +153,7 @@ func (m *model) openIn(p mirror.Partition) (open []*transaction) {
 	return open
 }
 
-func (m *model) lastStable(p mirror.Partition) int64 {
+func (m *model) lastStable(p ident.TopicPartition) int64 {
 	offset := m.end(p)
 	for _, x := range m.openIn(p) {
 		offset = min(offset, x.firsts[p])
@@ -161,7 +161,7 @@ func (m *model) lastStable(p mirror.Partition) int64 {
 	return offset
 }
 
-func (m *model) batches(p mirror.Partition, from, to int64) (all []byte) {
+func (m *model) batches(p ident.TopicPartition, from, to int64) (all []byte) {
 	for _, e := range m.logs[p][from:to] {
 		all = append(all, e.bytes...)
 	}
@@ -169,8 +169,8 @@ func (m *model) batches(p mirror.Partition, from, to int64) (all []byte) {
 }
 
 // watermarks reads each partition at another time.
-func (m *model) watermarks(partitions []mirror.Partition) map[mirror.Partition]int64 {
-	found := map[mirror.Partition]int64{}
+func (m *model) watermarks(partitions []ident.TopicPartition) map[ident.TopicPartition]int64 {
+	found := map[ident.TopicPartition]int64{}
 	for _, i := range m.Perm(len(partitions)) {
 		m.pass()
 		found[partitions[i]] = m.end(partitions[i])
@@ -180,7 +180,7 @@ func (m *model) watermarks(partitions []mirror.Partition) map[mirror.Partition]i
 
 // restore returns the transactions that a consumer sees. Unless their producers are named, it checks that
 // they are whole, and the first of their producers.
-func (m *model) restore(ends map[mirror.Partition]int64, d Decision) map[*transaction]bool {
+func (m *model) restore(ends map[ident.TopicPartition]int64, d Decision) map[*transaction]bool {
 	parts := map[*transaction]int{}
 	for _, p := range dataLogs {
 		for v := range views(Undo(m.batches(p, 0, ends[p]), d.Undone[p])) {

@@ -6,9 +6,9 @@ import (
 	"math"
 	"sort"
 
-	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/backupfile"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
@@ -36,7 +36,7 @@ type level struct {
 
 // tail is a partition from where the window begins.
 type tail struct {
-	name   mirror.Partition
+	name   ident.TopicPartition
 	end    int64 // of the batches so far
 	levels []level
 	lanes  map[int64]*lane // by producer
@@ -80,7 +80,7 @@ type part struct {
 // Key identifies a group's position.
 type Key struct {
 	Group     string
-	Partition mirror.Partition
+	Partition ident.TopicPartition
 }
 
 type loggedPosition struct {
@@ -91,7 +91,7 @@ type loggedPosition struct {
 // Window is the end of a backup. Its driver copies the partitions, reads the groups' positions, and then
 // alternates between reading high watermarks and copying up to them, until Decide has no doubts.
 type Window struct {
-	tails    map[mirror.Partition]*tail
+	tails    map[ident.TopicPartition]*tail
 	readings int
 	// settled has, by producer, the times at which none of its transactions had only some of its markers.
 	settled map[int64][]span
@@ -104,9 +104,9 @@ type Window struct {
 
 // NewWindow begins at the given offsets, which were committed before the first reading. Those of OffsetsTopic
 // are optional, and must be its last stable offsets from before the positions were read.
-func NewWindow(starts map[mirror.Partition]int64) *Window {
+func NewWindow(starts map[ident.TopicPartition]int64) *Window {
 	w := &Window{
-		tails: map[mirror.Partition]*tail{}, settled: map[int64][]span{},
+		tails: map[ident.TopicPartition]*tail{}, settled: map[int64][]span{},
 		lastCommit: map[Key]*part{}, plainCommit: map[Key]int64{},
 	}
 	for p, start := range starts {
@@ -116,7 +116,7 @@ func NewWindow(starts map[mirror.Partition]int64) *Window {
 }
 
 // Partitions returns all partitions, and those in which the window has met transactions.
-func (w *Window) Partitions() (all, transactional []mirror.Partition) {
+func (w *Window) Partitions() (all, transactional []ident.TopicPartition) {
 	for p, t := range w.tails {
 		all = append(all, p)
 		if len(t.lanes) > 0 {
@@ -127,7 +127,7 @@ func (w *Window) Partitions() (all, transactional []mirror.Partition) {
 }
 
 // End returns the offset at which a partition's next batches must begin.
-func (w *Window) End(p mirror.Partition) int64 { return w.tails[p].end }
+func (w *Window) End(p ident.TopicPartition) int64 { return w.tails[p].end }
 
 // DropOffsetsTopic goes on without OffsetsTopic.
 func (w *Window) DropOffsetsTopic() {
@@ -139,7 +139,7 @@ func (w *Window) DropOffsetsTopic() {
 }
 
 // OnReading takes high watermarks of any partitions. They were requested after the previous ones had arrived.
-func (w *Window) OnReading(watermarks map[mirror.Partition]int64) {
+func (w *Window) OnReading(watermarks map[ident.TopicPartition]int64) {
 	w.readings++
 	for p, offset := range watermarks {
 		t := w.tails[p]
@@ -156,7 +156,7 @@ func (w *Window) OnReading(watermarks map[mirror.Partition]int64) {
 }
 
 // OnOpen takes a transaction that was found open before the first reading.
-func (w *Window) OnOpen(p mirror.Partition, producer int64, epoch int16, firstOffset int64) {
+func (w *Window) OnOpen(p ident.TopicPartition, producer int64, epoch int16, firstOffset int64) {
 	if t := w.tails[p]; t != nil && firstOffset < t.end {
 		t.laneOf(producer).addBatch(epoch, firstOffset)
 	}
@@ -168,7 +168,7 @@ func (w *Window) OnSettled(producer int64) {
 }
 
 // OnBatches takes all that a partition holds between two offsets. The first must be its End.
-func (w *Window) OnBatches(p mirror.Partition, batches []byte, from, to int64) {
+func (w *Window) OnBatches(p ident.TopicPartition, batches []byte, from, to int64) {
 	t := w.tails[p]
 	if t == nil || w.err != nil {
 		return
@@ -246,7 +246,7 @@ func (w *Window) onPositions(t *tail, v batch.View) error {
 			continue
 		}
 		w.entries++
-		key := Key{k.Group, mirror.Partition{Topic: k.Topic, Index: k.Partition}}
+		key := Key{k.Group, ident.TopicPartition{Topic: k.Topic, Partition: k.Partition}}
 		loggedAt := int64(v.BaseOffset()) + int64(r.OffsetDelta)
 		if !v.Transactional() {
 			w.plainCommit[key] = loggedAt

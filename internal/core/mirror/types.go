@@ -1,9 +1,10 @@
 package mirror
 
 import (
-	"cmp"
 	"encoding/base64"
 	"fmt"
+
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // TopicID is the id of a topic. It is zero if the cluster has no topic ids.
@@ -37,20 +38,6 @@ func (s Settings) Get(key string) string {
 		return value
 	}
 	return s.Inherited[key]
-}
-
-// Partition names a partition.
-type Partition struct {
-	Topic string
-	Index int32
-}
-
-// String returns the usual form, such as orders-3.
-func (p Partition) String() string { return fmt.Sprintf("%s-%d", p.Topic, p.Index) }
-
-// Compare orders partitions by topic and index.
-func (p Partition) Compare(other Partition) int {
-	return cmp.Or(cmp.Compare(p.Topic, other.Topic), cmp.Compare(p.Index, other.Index))
 }
 
 // Offsets are the bounds of a partition's log, as a consumer sees them.
@@ -99,7 +86,7 @@ const NoOffset = -1
 
 // GroupOffset is a group's committed offset in one partition.
 type GroupOffset struct {
-	Partition Partition
+	Partition ident.TopicPartition
 	Offset    int64
 	Metadata  string
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/core/subjects"
 	"github.com/kalda/kalda/internal/format/appstate"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/schemalog"
 	"github.com/kalda/kalda/internal/transfer/source"
 )
@@ -62,8 +63,8 @@ func (r *Registry) Refresh(ctx context.Context, client *kgo.Client) error {
 	case err != nil:
 		return err
 	}
-	p := mirror.Partition{Topic: schemalog.Topic}
-	offsets, err := source.Offsets(ctx, client, []mirror.Partition{p})
+	p := ident.TopicPartition{Topic: schemalog.Topic}
+	offsets, err := source.Offsets(ctx, client, []ident.TopicPartition{p})
 	if err != nil {
 		return err
 	}

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/clock"
-	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/appstate"
 	"github.com/kalda/kalda/internal/format/backupfile"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/transfer/apps"
 	"github.com/kalda/kalda/internal/transfer/source"
 )
@@ -31,7 +31,7 @@ func (b *backupRun) readShareGroups(ctx context.Context, copies []*partitionCopy
 	for err != nil && time.Now().Before(deadline) && clock.Sleep(ctx.Done(), retryPause) {
 		groups, err = source.ShareGroups(ctx, b.client, nil)
 	}
-	byPartition := map[mirror.Partition]*partitionCopy{}
+	byPartition := map[ident.TopicPartition]*partitionCopy{}
 	for _, p := range copies {
 		byPartition[p.Partition] = p
 		p.shareGroups = map[string]backupfile.Position{}

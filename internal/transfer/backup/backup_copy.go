@@ -15,6 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/core/backup"
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/backupfile"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/transfer/source"
 )
 
@@ -130,7 +131,7 @@ func (b *backupRun) readPartitions(ctx context.Context, copies []*partitionCopy)
 	defer stopReader()
 	running.Go(func() { reader.Run(readerCtx) })
 
-	c := &copying{backupRun: b, reader: reader, active: map[mirror.Partition]*partitionCopy{}}
+	c := &copying{backupRun: b, reader: reader, active: map[ident.TopicPartition]*partitionCopy{}}
 	assignments := make([]source.Assignment, len(copies))
 	for i, p := range copies {
 		c.active[p.Partition], assignments[i] = p, p.Assignment
@@ -159,7 +160,7 @@ func (b *backupRun) readPartitions(ctx context.Context, copies []*partitionCopy)
 type copying struct {
 	*backupRun
 	reader     *source.Reader
-	active     map[mirror.Partition]*partitionCopy
+	active     map[ident.TopicPartition]*partitionCopy
 	quietSince time.Time // the last progress, plus the pause that the throttle takes for it
 }
 

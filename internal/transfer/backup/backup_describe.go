@@ -15,6 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/core/backup"
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/backupfile"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/schemalog"
 	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/source"
@@ -212,7 +213,7 @@ func (b *backupRun) addTopic(t mirror.Topic, settings mirror.Settings) (copies [
 	delete(entry.Overrides, tags.MirrorKey)
 	for i := range entry.Partitions {
 		p := &partitionCopy{entry: &entry.Partitions[i], Assignment: source.Assignment{
-			Partition: mirror.Partition{Topic: t.Name, Index: int32(i)}, TopicID: t.ID, Settings: settings,
+			Partition: ident.TopicPartition{Topic: t.Name, Partition: int32(i)}, TopicID: t.ID, Settings: settings,
 		}}
 		if old == nil || i >= len(old.Partitions) || !p.resume(old.Partitions[i]) {
 			if predecessor != nil && i < len(predecessor.Partitions) {
@@ -262,7 +263,7 @@ func (b *backupRun) readGroups(ctx context.Context, copies []*partitionCopy) {
 	if err != nil {
 		b.omit(b.addProblem, backupfile.FailedGroups+"%v", err)
 	}
-	byPartition := map[mirror.Partition]*partitionCopy{}
+	byPartition := map[ident.TopicPartition]*partitionCopy{}
 	for _, p := range copies {
 		byPartition[p.Partition] = p
 		p.groups = map[string]backupfile.Position{}

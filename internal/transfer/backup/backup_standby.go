@@ -10,6 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/backupfile"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
 	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/source"
@@ -62,7 +63,7 @@ func (b *backupRun) readMirrorStatus(ctx context.Context, mirrors []*health.Mirr
 	}
 	ctx, cancel := context.WithTimeout(ctx, b.Timeout)
 	defer cancel()
-	status := mirror.Partition{Topic: mirrorlog.Topic, Index: mirrorlog.StatusPartition}
+	status := ident.TopicPartition{Topic: mirrorlog.Topic, Partition: mirrorlog.StatusPartition}
 	leader, err := source.Leader(ctx, b.client, status)
 	return err == nil && b.MirrorStatus(ctx, leader, mirrors, time.Now()) == nil
 }

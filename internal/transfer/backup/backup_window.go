@@ -14,6 +14,7 @@ import (
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/cut"
 	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/schemalog"
 	"github.com/kalda/kalda/internal/transfer/source"
 )
@@ -33,14 +34,14 @@ const (
 var errNoOffsetsTopic = errors.New("exact ones take Read on " + cut.OffsetsTopic)
 
 // offsets has an offset for each of some partitions.
-type offsets = map[mirror.Partition]int64
+type offsets = map[ident.TopicPartition]int64
 
 // windowRun drives one cut.Window.
 type windowRun struct {
 	*backupRun
 	window           *cut.Window
 	leaders          source.Leaders
-	records, schemas map[mirror.Partition]*partitionCopy // without the stopped ones
+	records, schemas map[ident.TopicPartition]*partitionCopy // without the stopped ones
 
 	groups  []mirror.Group // as they were before the first reading
 	inexact error          // why cut.OffsetsTopic is not read, or nil
@@ -52,7 +53,7 @@ type windowRun struct {
 func (b *backupRun) runWindow(ctx context.Context) error {
 	w := &windowRun{
 		backupRun: b, stuck: map[int64]bool{},
-		records: map[mirror.Partition]*partitionCopy{}, schemas: map[mirror.Partition]*partitionCopy{},
+		records: map[ident.TopicPartition]*partitionCopy{}, schemas: map[ident.TopicPartition]*partitionCopy{},
 	}
 	for _, p := range b.copies {
 		switch {
@@ -118,7 +119,7 @@ func (w *windowRun) findOpenTransactions(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		isStable := func(p mirror.Partition) bool { return stable[p] >= w.window.End(p) }
+		isStable := func(p ident.TopicPartition) bool { return stable[p] >= w.window.End(p) }
 		unstable = slices.DeleteFunc(unstable, isStable)
 		producers, err := source.TransactionalProducers(ctx, w.client, unstable)
 		if err != nil && time.Since(began) < cutPatience && clock.Sleep(ctx.Done(), burstTime) {
@@ -181,7 +182,8 @@ func (w *windowRun) extend(ctx context.Context, burst int) error {
 			w.window.OnSettled(producer)
 		}
 	}
-	if !slices.ContainsFunc(transactional, func(p mirror.Partition) bool { return first[p] > w.window.End(p) }) {
+	beyondWindow := func(p ident.TopicPartition) bool { return first[p] > w.window.End(p) }
+	if !slices.ContainsFunc(transactional, beyondWindow) {
 		burst = 0
 	}
 	for began := time.Now(); burst > 0 && time.Since(began) < burstTime; burst-- {
@@ -199,7 +201,7 @@ func (w *windowRun) extend(ctx context.Context, burst int) error {
 	return w.copyUpTo(ctx, w.records, goals)
 }
 
-func (w *windowRun) read(ctx context.Context, partitions []mirror.Partition) (offsets, error) {
+func (w *windowRun) read(ctx context.Context, partitions []ident.TopicPartition) (offsets, error) {
 	watermarks, err := w.leaders.HighWatermarks(ctx, partitions)
 	if err == nil {
 		w.window.OnReading(watermarks)
@@ -230,7 +232,8 @@ func (w *windowRun) readOffsetsTopic(ctx context.Context, goals offsets) error {
 	return nil
 }
 
-func (w *windowRun) copyUpTo(ctx context.Context, copies map[mirror.Partition]*partitionCopy, goals offsets,
+func (w *windowRun) copyUpTo(
+	ctx context.Context, copies map[ident.TopicPartition]*partitionCopy, goals offsets,
 ) error {
 	var behind []*partitionCopy
 	for name, p := range copies {
@@ -266,7 +269,7 @@ func (w *windowRun) checkNewPartitions(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var added []mirror.Partition
+	var added []ident.TopicPartition
 	for _, t := range cluster.Topics {
 		if !isUserTopic(t) || w.excludes(t.Name) || !w.selects(t.Name) || w.restoring[t.Name] {
 			continue
@@ -276,7 +279,7 @@ func (w *windowRun) checkNewPartitions(ctx context.Context) error {
 			known = int32(len(saved.Partitions))
 		}
 		for i := known; i < t.Partitions; i++ {
-			added = append(added, mirror.Partition{Topic: t.Name, Index: i})
+			added = append(added, ident.TopicPartition{Topic: t.Name, Partition: i})
 		}
 	}
 	producers, err := source.TransactionalProducers(ctx, w.client, added)

@@ -7,6 +7,7 @@ import (
 	"github.com/kalda/kalda/internal/core/backup"
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/backupfile"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/destination"
 	"github.com/kalda/kalda/internal/transfer/source"
@@ -24,13 +25,13 @@ func (r *restoreRun) findExisting(ctx context.Context, cluster source.Cluster, m
 		delete(counts, m.Name)
 		sources[m.Name] = m.Setting.Source
 	}
-	var partitions []mirror.Partition
+	var partitions []ident.TopicPartition
 	for _, t := range r.topics {
 		if other, taken := sources[t.name]; taken && other != t.source {
 			r.refuseOtherCopy(t, other)
 		}
 		for i := range counts[t.name] {
-			partitions = append(partitions, mirror.Partition{Topic: t.name, Index: i})
+			partitions = append(partitions, ident.TopicPartition{Topic: t.name, Partition: i})
 		}
 	}
 	if len(partitions) == 0 {

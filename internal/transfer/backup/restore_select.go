@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/backupfile"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/schemalog"
 	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/destination"
@@ -151,7 +151,9 @@ func (r *restoreRun) newTopic(saved *backupfile.Topic) *topicRestore {
 		source: tags.MirrorSource{Restore: true, Cluster: r.tag.String(), Topic: saved.Name},
 	}
 	for i, p := range saved.Partitions {
-		target := destination.Target{Partition: mirror.Partition{Topic: t.name, Index: int32(i)}, Source: t.source}
+		target := destination.Target{
+			Partition: ident.TopicPartition{Topic: t.name, Partition: int32(i)}, Source: t.source,
+		}
 		t.partitions = append(t.partitions, &partitionRestore{topic: t, saved: p, target: target, goal: p.End})
 	}
 	return t

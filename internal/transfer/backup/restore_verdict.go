@@ -8,7 +8,7 @@ import (
 // applyVerdict keeps a topic read-only if its backup is not whole, unless the operator has accepted that. The
 // records that the store has lost are left to skipTo, which meets them in order.
 func (r *restoreRun) applyVerdict(p *partitionRestore) {
-	t, index := p.topic, int(p.target.Partition.Index)
+	t, index := p.topic, int(p.target.Partition.Partition)
 	for _, fault := range backup.Judge(t.saved, index, nil) {
 		switch {
 		case fault.Kind == backup.OfTopic && index > 0: // The first partition reports it.

@@ -5,21 +5,21 @@ import (
 	"context"
 	"slices"
 
-	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // Target is a partition of the destination, and the source that it must be a copy of.
 type Target struct {
-	Partition mirror.Partition
+	Partition ident.TopicPartition
 	Source    tags.MirrorSource
 }
 
 func targetsOf(topic string, partitions int32, source tags.MirrorSource) []Target {
 	targets := make([]Target, partitions)
 	for i := range partitions {
-		targets[i] = Target{Partition: mirror.Partition{Topic: topic, Index: i}, Source: source}
+		targets[i] = Target{Partition: ident.TopicPartition{Topic: topic, Partition: i}, Source: source}
 	}
 	return targets
 }

@@ -73,7 +73,7 @@ func (w *Writer) groupByLeader(ctx context.Context, all []*exchange) map[int32][
 	layouts := w.cachedLayouts(ctx, names)
 	groups := map[int32][]*exchange{}
 	for _, x := range all {
-		switch l, i := layouts[x.Partition.Topic], int(x.Partition.Index); {
+		switch l, i := layouts[x.Partition.Topic], int(x.Partition.Partition); {
 		case l.err != nil:
 			x.result.Err = l.err
 		case i < 0 || i >= len(l.leaders) || l.leaders[i] < 0:
@@ -106,7 +106,7 @@ func send(ctx context.Context, broker kmsg.Requestor, run []*exchange) error {
 			tags.SetExpectedMirror(&t.UnknownTags, tags.MirrorSetting{State: x.state, Source: x.Source})
 			req.Topics = append(req.Topics, t)
 		}
-		p := kmsg.ProduceRequestTopicPartition{Partition: x.Partition.Index, Records: x.records}
+		p := kmsg.ProduceRequestTopicPartition{Partition: x.Partition.Partition, Records: x.records}
 		tags.Condition{End: x.end, LeaderEpoch: tags.Unchecked, LogStart: x.logStart}.Set(&p.UnknownTags)
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, p)

@@ -10,14 +10,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/testing/clustertest"
 )
 
 var (
 	origin = tags.MirrorSource{Cluster: "source", Topic: "t", TopicID: [16]byte{7}}
-	target = Target{Partition: mirror.Partition{Topic: "t"}, Source: origin}
+	target = Target{Partition: ident.TopicPartition{Topic: "t"}, Source: origin}
 
 	oneBroker    = clustertest.Config{Combined: 1, Properties: quickTasks}
 	threeBrokers = clustertest.Config{Controllers: 1, Brokers: 3, Properties: quickTasks}

@@ -146,7 +146,7 @@ func (w *Writer) commit(ctx context.Context, state tags.MirrorState, offsets []O
 		}
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, kmsg.OffsetCommitRequestTopicPartition{
-			Partition: o.Partition.Index, Offset: o.Offset, LeaderEpoch: -1, Metadata: &o.Metadata,
+			Partition: o.Partition.Partition, Offset: o.Offset, LeaderEpoch: -1, Metadata: &o.Metadata,
 		})
 	}
 	resp, err := call[*kmsg.OffsetCommitResponse](ctx, w.client, req)

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/schemalog"
 	"github.com/kalda/kalda/internal/format/tags"
 )
@@ -19,7 +19,7 @@ const maxSchemaBytes = 256 << 10
 func (w *Writer) AppendSchemas(
 	ctx context.Context, expected tags.MirrorSetting, end int64, records []schemalog.Record,
 ) error {
-	target := Target{Partition: mirror.Partition{Topic: schemalog.Topic}, Source: expected.Source}
+	target := Target{Partition: ident.TopicPartition{Topic: schemalog.Topic}, Source: expected.Source}
 	for _, run := range chunkBy(records, maxSchemaBytes, func(r schemalog.Record) int { return len(r.Value) }) {
 		list := make([]batch.Record, len(run))
 		for i, r := range run {

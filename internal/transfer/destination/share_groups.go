@@ -27,7 +27,7 @@ func (w *Writer) alterShareOffsets(ctx context.Context, state tags.MirrorState, 
 		}
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{
-			Partition: o.Partition.Index, StartOffset: o.Offset,
+			Partition: o.Partition.Partition, StartOffset: o.Offset,
 		})
 	}
 	resp, err := call[*kmsg.AlterShareGroupOffsetsResponse](ctx, w.client, req)

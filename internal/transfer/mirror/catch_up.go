@@ -11,6 +11,7 @@ import (
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/transfer/source"
 )
 
@@ -19,7 +20,7 @@ const pollInterval = 100 * time.Millisecond
 var errNoTopics = errors.New("no topic of the source matches; the expression must match a whole name, and the user needs Describe on the topic")
 
 // sourceEnds are the offsets that a catch-up has to reach.
-type sourceEnds map[mirror.Partition]mirror.Offsets
+type sourceEnds map[ident.TopicPartition]mirror.Offsets
 
 // catchUpOnce copies what the source has now, and then the groups' offsets.
 func (c *copier) catchUpOnce(ctx context.Context) error {
@@ -77,7 +78,7 @@ type backlog struct {
 	names      []string // of topics and partitions
 	offsets    int64
 	audited    int64 // bytes
-	withoutEnd []mirror.Partition
+	withoutEnd []ident.TopicPartition
 	refusal    error // set if each of them waits for the operator
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/transfer/source"
 )
 
@@ -156,7 +157,7 @@ func (c *copier) repeat(
 
 // refreshUnreadEnds keeps the lag true for the partitions that the reader does not have.
 func (c *copier) refreshUnreadEnds(ctx context.Context) {
-	var unread []mirror.Partition
+	var unread []ident.TopicPartition
 	c.mu.Lock()
 	for _, p := range c.partitions() {
 		sameTopic := p.stop == nil || !p.stop.Cause.Reversible() && p.stop.Cause != mirror.CauseRecreated
@@ -183,12 +184,12 @@ func (c *copier) refreshUnreadEnds(ctx context.Context) {
 func (c *copier) partitions() []*partition { return partitionsOf(sortedValues(c.topics)) }
 
 // find returns nil for a partition that is not mirrored.
-func (c *copier) find(name mirror.Partition) *partition {
+func (c *copier) find(name ident.TopicPartition) *partition {
 	t := c.topics[name.Topic]
-	if t == nil || name.Index < 0 || int(name.Index) >= len(t.partitions) {
+	if t == nil || name.Partition < 0 || int(name.Partition) >= len(t.partitions) {
 		return nil
 	}
-	return t.partitions[name.Index]
+	return t.partitions[name.Partition]
 }
 
 // unassign takes a partition from the reader. Unless it has a stop, it is resumed after a pause.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
 	"github.com/kalda/kalda/internal/transfer/apps"
 	"github.com/kalda/kalda/internal/transfer/destination"
@@ -93,7 +93,7 @@ func (s *session) failOver(ctx context.Context, topics []*topic) error {
 }
 
 // sealedCopies describes partitions that no copier can change.
-type sealedCopies map[mirror.Partition]destination.Result
+type sealedCopies map[ident.TopicPartition]destination.Result
 
 // seal ends all copying into the topics.
 func (s *session) seal(ctx context.Context, topics []*topic) (copies sealedCopies, err error) {
@@ -157,7 +157,7 @@ func (s *session) undecided(topics []*topic) []*topic {
 // marker has taken an offset of the source. The record also keeps mirrors away, and lets a repeated command
 // give the same report.
 func (s *session) release(ctx context.Context, topics []*topic, copies sealedCopies, failover bool) error {
-	var firstOpen map[mirror.Partition]int64
+	var firstOpen map[ident.TopicPartition]int64
 	if failover {
 		firstOpen = s.reportTornTransactions(ctx, s.undecided(topics))
 		s.reportSkippedWork(s.undecided(topics))
@@ -170,7 +170,7 @@ func (s *session) release(ctx context.Context, topics []*topic, copies sealedCop
 				done.Ends[i].Unstable = done.Ends[i].Copy - first
 			}
 		}
-		key := mirror.Partition{Topic: t.Name}
+		key := ident.TopicPartition{Topic: t.Name}
 		decisions = append(decisions, journalRecord(mirrorlog.KindPromotion, key, done.Encode()))
 	}
 	for _, t := range topics {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/cut"
-	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
 	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/source"
@@ -18,9 +18,11 @@ const markerClockSkew = 5 * time.Second
 // reportTornTransactions names the producers with a transaction that is open in some copy, or that ended
 // after the slowest copy had last caught up. Consumers may have read their commits, so those must stay.
 // It returns the offset of each partition's first open transaction.
-func (s *session) reportTornTransactions(ctx context.Context, topics []*topic) map[mirror.Partition]int64 {
+func (s *session) reportTornTransactions(
+	ctx context.Context, topics []*topic,
+) map[ident.TopicPartition]int64 {
 	partitions := partitionsOf(topics)
-	var names []mirror.Partition
+	var names []ident.TopicPartition
 	for _, p := range partitions {
 		names = append(names, p.Partition)
 	}
@@ -30,7 +32,7 @@ func (s *session) reportTornTransactions(ctx context.Context, topics []*topic) m
 	}
 	wholeUntilMs := caughtUp(partitions).Add(-markerClockSkew).UnixMilli()
 	doubts := cut.Doubts{}
-	firstOpen := map[mirror.Partition]int64{}
+	firstOpen := map[ident.TopicPartition]int64{}
 	for _, p := range producers {
 		first, found := firstOpen[p.Partition]
 		if p.OpenFrom >= 0 && (!found || p.OpenFrom < first) {

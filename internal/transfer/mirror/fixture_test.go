@@ -21,6 +21,7 @@ import (
 
 	"github.com/kalda/kalda/internal/clock"
 	core "github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/testing/appstest"
 	"github.com/kalda/kalda/internal/testing/clustertest"
 	"github.com/kalda/kalda/internal/transfer/mirror"
@@ -219,8 +220,8 @@ func (s *site) check(result any, err error) {
 }
 
 func (s *site) offsets(topic string, partition int32) core.Offsets {
-	name := core.Partition{Topic: topic, Index: partition}
-	found, err := source.Offsets(s.t.Context(), s.client, []core.Partition{name})
+	name := ident.TopicPartition{Topic: topic, Partition: partition}
+	found, err := source.Offsets(s.t.Context(), s.client, []ident.TopicPartition{name})
 	if err != nil {
 		return core.Offsets{HighWatermark: -1}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/format/printable"
 	"github.com/kalda/kalda/internal/format/tags"
@@ -156,7 +157,7 @@ func (c *copier) neverJoinedGroups(ctx context.Context) (names map[string]bool, 
 // copiedOffsets reads groups' offsets from the destination. The groups that fail are missing.
 func (c *copier) copiedOffsets(
 	ctx context.Context, groups []mirror.Group,
-) (all map[string]map[mirror.Partition]mirror.CopiedOffset, failure error) {
+) (all map[string]map[ident.TopicPartition]mirror.CopiedOffset, failure error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	req := kmsg.NewPtrOffsetFetchRequest()
@@ -177,16 +178,16 @@ func (c *copier) copiedOffsets(
 		}
 		answers = append(answers, shard.Resp.(*kmsg.OffsetFetchResponse).Groups...)
 	}
-	all = map[string]map[mirror.Partition]mirror.CopiedOffset{}
+	all = map[string]map[ident.TopicPartition]mirror.CopiedOffset{}
 	for _, g := range answers {
 		if err := kerr.ErrorForCode(g.ErrorCode); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 			failure = fmt.Errorf("the group %s on the destination: %w", printable.Name(g.Group), err)
 			continue
 		}
-		all[g.Group] = map[mirror.Partition]mirror.CopiedOffset{}
+		all[g.Group] = map[ident.TopicPartition]mirror.CopiedOffset{}
 		for _, t := range g.Topics {
 			for _, p := range t.Partitions {
-				name := mirror.Partition{Topic: cmp.Or(t.Topic, names[t.TopicID]), Index: p.Partition}
+				name := ident.TopicPartition{Topic: cmp.Or(t.Topic, names[t.TopicID]), Partition: p.Partition}
 				all[g.Group][name] = mirror.CopiedOffset{
 					Offset: p.Offset, Metadata: nullable.ValueOr(p.Metadata, ""),
 					HasEpoch: p.LeaderEpoch >= 0,

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
 	"github.com/kalda/kalda/internal/format/printable"
 	"github.com/kalda/kalda/internal/format/tags"
@@ -20,7 +21,7 @@ import (
 // groupPartition names a group's position.
 type groupPartition struct {
 	group     string
-	partition mirror.Partition
+	partition ident.TopicPartition
 }
 
 // positions are groups' offsets.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/source"
 )
@@ -89,7 +90,7 @@ func (c *copier) awaitRecords(ctx context.Context, at time.Time, givenUp map[*pa
 // dropComplete ends the wait for the partitions that lack nothing. A throttled reader may not get to an idle
 // one for minutes.
 func (c *copier) dropComplete(ctx context.Context, awaited map[*partition]*progress) {
-	var names []mirror.Partition
+	var names []ident.TopicPartition
 	for p := range awaited {
 		names = append(names, p.Partition)
 	}

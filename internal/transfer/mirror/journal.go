@@ -10,6 +10,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
 	"github.com/kalda/kalda/internal/transfer/destination"
 )
@@ -31,8 +32,8 @@ type journal struct {
 	statuses    map[string]mirrorlog.Status
 	omitted     map[mirrorlog.OmissionKey]mirrorlog.Status
 	promotions  map[string]mirrorlog.Promotion
-	checkpoints map[mirror.Partition]mirrorlog.Checkpoint
-	stops       map[mirror.Partition]mirrorlog.Stop
+	checkpoints map[ident.TopicPartition]mirrorlog.Checkpoint
+	stops       map[ident.TopicPartition]mirrorlog.Stop
 	positions   map[groupPartition]mirrorlog.Position
 	items       map[mirrorlog.Scope]items
 }
@@ -45,8 +46,8 @@ func newJournal(client *kgo.Client, topic string) *journal {
 		statuses:    map[string]mirrorlog.Status{},
 		omitted:     map[mirrorlog.OmissionKey]mirrorlog.Status{},
 		promotions:  map[string]mirrorlog.Promotion{},
-		checkpoints: map[mirror.Partition]mirrorlog.Checkpoint{},
-		stops:       map[mirror.Partition]mirrorlog.Stop{},
+		checkpoints: map[ident.TopicPartition]mirrorlog.Checkpoint{},
+		stops:       map[ident.TopicPartition]mirrorlog.Stop{},
 		positions:   map[groupPartition]mirrorlog.Position{},
 		items:       map[mirrorlog.Scope]items{},
 	}
@@ -66,7 +67,7 @@ func (j *journal) apply(partition int32, r *batch.Record) error {
 		return nil
 	}
 	key, err := mirrorlog.DecodeKey(r.Key)
-	p := mirror.Partition{Topic: key.Topic, Index: key.Partition}
+	p := ident.TopicPartition{Topic: key.Topic, Partition: key.Partition}
 	switch key.Kind {
 	case mirrorlog.KindCheckpoint:
 		err = store(j.checkpoints, p, r.Value, mirrorlog.DecodeCheckpoint)
@@ -166,14 +167,14 @@ func (j *journal) positionsIn(topics []*topic) positions {
 }
 
 // journalRecord returns a record of the checkpoint partition. A nil value deletes the key.
-func journalRecord(kind mirrorlog.Kind, p mirror.Partition, value []byte) batch.Record {
-	key := mirrorlog.Key{Kind: kind, Topic: p.Topic, Partition: p.Index}
+func journalRecord(kind mirrorlog.Kind, p ident.TopicPartition, value []byte) batch.Record {
+	key := mirrorlog.Key{Kind: kind, Topic: p.Topic, Partition: p.Partition}
 	return batch.Record{Key: key.Encode(), Value: value}
 }
 
 // positionRecord is journalRecord for a group's position.
 func positionRecord(name groupPartition, value []byte) batch.Record {
 	p := name.partition
-	key := mirrorlog.Key{Kind: mirrorlog.KindPosition, Topic: p.Topic, Partition: p.Index, Group: name.group}
+	key := mirrorlog.Key{Kind: mirrorlog.KindPosition, Topic: p.Topic, Partition: p.Partition, Group: name.group}
 	return batch.Record{Key: key.Encode(), Value: value}
 }

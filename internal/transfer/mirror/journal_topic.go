@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	codes "github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
 	"github.com/kalda/kalda/internal/format/nullable"
@@ -124,9 +124,9 @@ func (j *journal) refresh(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	partitions := []mirror.Partition{
-		{Topic: j.topic, Index: mirrorlog.StatusPartition},
-		{Topic: j.topic, Index: mirrorlog.CheckpointPartition},
+	partitions := []ident.TopicPartition{
+		{Topic: j.topic, Partition: mirrorlog.StatusPartition},
+		{Topic: j.topic, Partition: mirrorlog.CheckpointPartition},
 	}
 	ends, err := source.Offsets(ctx, j.client, partitions)
 	if err != nil {
@@ -137,12 +137,12 @@ func (j *journal) refresh(ctx context.Context) error {
 		clear(j.next[:])
 	}
 	for _, p := range partitions {
-		next := &j.next[p.Index]
+		next := &j.next[p.Partition]
 		if *next < ends[p].LogStart || *next > ends[p].HighWatermark {
 			*next = ends[p].LogStart
 		}
 		for *next < ends[p].HighWatermark {
-			if err := j.readMore(ctx, layout, p.Index); err != nil {
+			if err := j.readMore(ctx, layout, p.Partition); err != nil {
 				return err
 			}
 		}

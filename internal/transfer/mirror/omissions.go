@@ -10,6 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
 	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/source"
@@ -40,7 +41,7 @@ func (s *session) selected(t *topic) mirror.Selected {
 // since that cluster may be shutting down.
 func (s *session) readOriginals(ctx context.Context, found *survey) map[string]*mirror.Original {
 	originals := map[string]*mirror.Original{}
-	var partitions []mirror.Partition
+	var partitions []ident.TopicPartition
 	for name, t := range found.originals {
 		if _, promoted := s.journal.promotion(found.copies[name]); !promoted {
 			continue
@@ -48,7 +49,7 @@ func (s *session) readOriginals(ctx context.Context, found *survey) map[string]*
 		unknown := slices.Repeat([]int64{-1}, int(t.Partitions))
 		originals[name] = &mirror.Original{Cluster: found.cluster, ID: t.ID, Ends: unknown}
 		for i := range t.Partitions {
-			partitions = append(partitions, mirror.Partition{Topic: name, Index: i})
+			partitions = append(partitions, ident.TopicPartition{Topic: name, Partition: i})
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, OptionalSourceTimeout)
@@ -63,7 +64,7 @@ func (s *session) readOriginals(ctx context.Context, found *survey) map[string]*
 	}
 	ends, _ := source.Offsets(ctx, s.from, partitions)
 	for p, end := range ends {
-		originals[p.Topic].Ends[p.Index] = end.HighWatermark
+		originals[p.Topic].Ends[p.Partition] = end.HighWatermark
 	}
 	return originals
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
 	"github.com/kalda/kalda/internal/transfer/destination"
 )
@@ -57,7 +58,7 @@ func (t *topic) loadPartitions(j *journal, count int32) []*partition {
 	known := len(t.partitions)
 	for i := int32(known); i < count; i++ {
 		p := &partition{topic: t}
-		p.Partition, p.Source = mirror.Partition{Topic: t.Name, Index: i}, t.Setting.Source
+		p.Partition, p.Source = ident.TopicPartition{Topic: t.Name, Partition: i}, t.Setting.Source
 		saved := j.checkpoint(p)
 		p.position, p.firstCopy = positionOf(saved), saved.FirstCopy
 		p.end, p.sourceEnd = saved.Offset, saved.SourceEnd
@@ -99,8 +100,8 @@ func (p *partition) forgetStop() {
 	p.stop, p.stopUnsaved, p.confirmed = nil, true, false
 }
 
-func namesOf(topics []*topic) []mirror.Partition {
-	var names []mirror.Partition
+func namesOf(topics []*topic) []ident.TopicPartition {
+	var names []ident.TopicPartition
 	for _, p := range partitionsOf(topics) {
 		names = append(names, p.Partition)
 	}

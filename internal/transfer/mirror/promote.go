@@ -12,6 +12,7 @@ import (
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/source"
 )
@@ -256,7 +257,7 @@ func openTransaction(where string) *obstacle {
 
 // checkEnds returns an *obstacle unless the source still has exactly these partitions and ends.
 func (c *copier) checkEnds(ctx context.Context, ends sourceEnds) error {
-	var names []mirror.Partition
+	var names []ident.TopicPartition
 	var now sourceEnds
 	err := c.retry(ctx, readSource, func() error {
 		_, originals, err := c.sourceTopics(ctx)
@@ -290,13 +291,13 @@ func (c *copier) checkEnds(ctx context.Context, ends sourceEnds) error {
 	return nil
 }
 
-func (c *copier) unpromotedPartitions(originals map[string]*mirror.Topic) (names []mirror.Partition) {
+func (c *copier) unpromotedPartitions(originals map[string]*mirror.Topic) (names []ident.TopicPartition) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, original := range sortedValues(originals) {
 		if t := c.topics[original.Name]; t == nil || t.state != StatePromoted {
 			for i := range original.Partitions {
-				names = append(names, mirror.Partition{Topic: original.Name, Index: i})
+				names = append(names, ident.TopicPartition{Topic: original.Name, Partition: i})
 			}
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
 	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/destination"
@@ -96,7 +97,7 @@ func (r Report) Err() error {
 			cause = cmp.Or(cause, t.Refusal, "its promotion is unfinished")
 		}
 		for _, p := range t.Stopped() {
-			names = append(names, mirror.Partition{Topic: t.Name, Index: p.Partition}.String())
+			names = append(names, ident.TopicPartition{Topic: t.Name, Partition: p.Partition}.String())
 			cause = cmp.Or(cause, p.Stopped)
 		}
 	}
@@ -197,7 +198,7 @@ func (t *topic) report(facts mirror.Selected) TopicReport {
 	}
 	var running []*partition
 	for _, p := range t.partitions {
-		entry := PartitionReport{Partition: p.Partition.Index, End: p.end, SourceEnd: p.sourceEnd}
+		entry := PartitionReport{Partition: p.Partition.Partition, End: p.end, SourceEnd: p.sourceEnd}
 		if p.stop != nil {
 			entry.Cause, entry.Stopped = p.stop.Cause, p.stop.Message
 		} else {

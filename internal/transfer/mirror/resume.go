@@ -127,7 +127,7 @@ func (c *copier) assign(p *partition, found destination.Result) source.Assignmen
 func (t *topic) problem() error {
 	for _, p := range t.partitions {
 		if p.err != nil && t.err == nil {
-			return fmt.Errorf("partition %d: %w", p.Partition.Index, p.err)
+			return fmt.Errorf("partition %d: %w", p.Partition.Partition, p.err)
 		}
 	}
 	return t.err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
 )
 
@@ -46,7 +47,7 @@ func TestJournal_SkipsStrayRecordsButNotLaterVersions(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	later := journalRecord(mirrorlog.KindStop, mirror.Partition{Topic: "t"}, []byte{2})
+	later := journalRecord(mirrorlog.KindStop, ident.TopicPartition{Topic: "t"}, []byte{2})
 	if err := j.apply(mirrorlog.CheckpointPartition, &later); !errors.Is(err, errBadJournal) {
 		t.Error(err)
 	}

@@ -117,7 +117,7 @@ func (c *copier) planShareGroups(ctx context.Context, groups []mirror.Group) (sh
 
 func (plan *sharePlan) add(j *journal, p *partition, wanted destination.Offset, present int64) {
 	scope := mirrorlog.Scope{Owner: p.topic.Name, Section: mirrorlog.SectionShareOffsets}
-	name := fmt.Sprintf("%d %s", p.Partition.Index, wanted.Group)
+	name := fmt.Sprintf("%d %s", p.Partition.Partition, wanted.Group)
 	copied, err := mirrorlog.DecodePosition([]byte(j.item(scope.Owner, scope.Section, name)))
 	if err != nil || copied.TopicID != p.topic.ID {
 		copied.Offset = mirror.NoOffset

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/tags"
 )
 
@@ -39,7 +40,7 @@ var errNotAnswered = errors.New("the response leaves it out")
 
 // query is a partition in a request to its leader.
 type query struct {
-	name        mirror.Partition
+	name        ident.TopicPartition
 	topicID     mirror.TopicID
 	leaderEpoch int32
 	lastEpoch   int32 // of the last copied batch, or -1
@@ -50,8 +51,8 @@ type query struct {
 type offsetAnswers struct {
 	err        error
 	version    int16
-	partitions map[mirror.Partition]offsetAnswer
-	purgedEnds map[mirror.Partition]*int64
+	partitions map[ident.TopicPartition]offsetAnswer
+	purgedEnds map[ident.TopicPartition]*int64
 }
 
 type offsetAnswer struct {
@@ -59,7 +60,7 @@ type offsetAnswer struct {
 	code   int16
 }
 
-func (a offsetAnswers) get(p mirror.Partition) (int64, error) {
+func (a offsetAnswers) get(p ident.TopicPartition) (int64, error) {
 	answer, ok := a.partitions[p]
 	if !ok {
 		return -1, cmp.Or(a.err, errNotAnswered)
@@ -82,7 +83,7 @@ func (b broker) listOffsets(ctx context.Context, queries []query, kind offsetKin
 		topic := kmsg.ListOffsetsRequestTopic{Topic: name}
 		for _, q := range partitions {
 			asked := kmsg.ListOffsetsRequestTopicPartition{
-				Partition: q.name.Index, CurrentLeaderEpoch: q.leaderEpoch, Timestamp: kind.timestamp,
+				Partition: q.name.Partition, CurrentLeaderEpoch: q.leaderEpoch, Timestamp: kind.timestamp,
 			}
 			if kind.purgedEnd {
 				tags.Set(&asked.UnknownTags, tags.PurgedEnd, nil)
@@ -95,11 +96,11 @@ func (b broker) listOffsets(ctx context.Context, queries []query, kind offsetKin
 	if err != nil {
 		return offsetAnswers{err: err}
 	}
-	answers := map[mirror.Partition]offsetAnswer{}
-	purgedEnds := map[mirror.Partition]*int64{}
+	answers := map[ident.TopicPartition]offsetAnswer{}
+	purgedEnds := map[ident.TopicPartition]*int64{}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			name := mirror.Partition{Topic: t.Topic, Index: p.Partition}
+			name := ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}
 			answers[name] = offsetAnswer{p.Offset, p.ErrorCode}
 			if values, _ := tags.Get(&p.UnknownTags, tags.PurgedEnd); len(values) > 0 {
 				purgedEnds[name] = &values[0]
@@ -113,7 +114,7 @@ func (b broker) listOffsets(ctx context.Context, queries []query, kind offsetKin
 func (b broker) epochEnds(ctx context.Context, queries []query, epoch func(query) int32) offsetAnswers {
 	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 	req.ReplicaID = -1
-	answers := map[mirror.Partition]offsetAnswer{}
+	answers := map[ident.TopicPartition]offsetAnswer{}
 	for name, partitions := range byTopic(queries) {
 		topic := kmsg.OffsetForLeaderEpochRequestTopic{Topic: name}
 		for _, q := range partitions {
@@ -122,7 +123,7 @@ func (b broker) epochEnds(ctx context.Context, queries []query, epoch func(query
 				continue
 			}
 			topic.Partitions = append(topic.Partitions, kmsg.OffsetForLeaderEpochRequestTopicPartition{
-				Partition: q.name.Index, CurrentLeaderEpoch: q.leaderEpoch, LeaderEpoch: epoch(q),
+				Partition: q.name.Partition, CurrentLeaderEpoch: q.leaderEpoch, LeaderEpoch: epoch(q),
 			})
 		}
 		if len(topic.Partitions) > 0 {
@@ -138,14 +139,17 @@ func (b broker) epochEnds(ctx context.Context, queries []query, epoch func(query
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			answers[mirror.Partition{Topic: t.Topic, Index: p.Partition}] = offsetAnswer{p.EndOffset, p.ErrorCode}
+			tp := ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}
+			answers[tp] = offsetAnswer{p.EndOffset, p.ErrorCode}
 		}
 	}
 	return offsetAnswers{partitions: answers}
 }
 
 // bounds asks a leader for the bounds of its logs in one round trip, and returns a look-up of the answers.
-func (b broker) bounds(ctx context.Context, queries []query) func(mirror.Partition) (mirror.Bounds, error) {
+func (b broker) bounds(
+	ctx context.Context, queries []query) func(ident.TopicPartition,
+) (mirror.Bounds, error) {
 	var starts, watermarks, ends, epochEnds offsetAnswers
 	var wg sync.WaitGroup
 	wg.Go(func() { starts = b.listOffsets(ctx, queries, logStartOffset) })
@@ -153,7 +157,7 @@ func (b broker) bounds(ctx context.Context, queries []query) func(mirror.Partiti
 	wg.Go(func() { ends = b.epochEnds(ctx, queries, func(q query) int32 { return q.leaderEpoch }) })
 	wg.Go(func() { epochEnds = b.epochEnds(ctx, queries, func(q query) int32 { return q.lastEpoch }) })
 	wg.Wait()
-	return func(p mirror.Partition) (mirror.Bounds, error) {
+	return func(p ident.TopicPartition) (mirror.Bounds, error) {
 		start, startErr := starts.get(p)
 		epochEnd, epochErr := epochEnds.get(p)
 		end, endErr := ends.get(p)
@@ -167,12 +171,12 @@ func (b broker) bounds(ctx context.Context, queries []query) func(mirror.Partiti
 
 // Offsets returns the bounds of partitions. Beside an error, it returns those that succeeded.
 func Offsets(
-	ctx context.Context, client *kgo.Client, partitions []mirror.Partition,
-) (map[mirror.Partition]mirror.Offsets, error) {
-	all := make(map[mirror.Partition]mirror.Offsets, len(partitions))
+	ctx context.Context, client *kgo.Client, partitions []ident.TopicPartition,
+) (map[ident.TopicPartition]mirror.Offsets, error) {
+	all := make(map[ident.TopicPartition]mirror.Offsets, len(partitions))
 	missing := slices.Clone(partitions)
 	err := retryBriefly(ctx, func() error {
-		missing = slices.DeleteFunc(missing, func(p mirror.Partition) bool {
+		missing = slices.DeleteFunc(missing, func(p ident.TopicPartition) bool {
 			_, done := all[p]
 			return done
 		})
@@ -185,7 +189,8 @@ func Offsets(
 }
 
 func addOffsets(
-	ctx context.Context, client *kgo.Client, wanted []mirror.Partition, all map[mirror.Partition]mirror.Offsets,
+	ctx context.Context, client *kgo.Client, wanted []ident.TopicPartition,
+	all map[ident.TopicPartition]mirror.Offsets,
 ) (failure error) {
 	var topics []string
 	for _, p := range wanted {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/testing/clustertest"
 )
 
@@ -38,7 +39,7 @@ func TestDescribesAndReadsOpenTransactions(t *testing.T) {
 		k.Admin().DeleteRecords(ctx, offsetAt(1))
 		k.Eventually(func(ctx context.Context) error { return k.Admin().CommitAllOffsets(ctx, "g", offsetAt(2)) })
 
-		offsets, err := Offsets(ctx, client, []mirror.Partition{nth(0), {Topic: "unknown"}})
+		offsets, err := Offsets(ctx, client, []ident.TopicPartition{nth(0), {Topic: "unknown"}})
 		if !errors.Is(err, kerr.UnknownTopicOrPartition) || offsets[nth(0)] != (mirror.Offsets{LogStart: 1, LastStable: 2, HighWatermark: 3}) {
 			t.Fatal(offsets, err)
 		}

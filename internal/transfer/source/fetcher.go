@@ -13,6 +13,7 @@ import (
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 const (
@@ -39,7 +40,7 @@ type fetcher struct {
 	cancel context.CancelFunc
 
 	// Reader.mu guards these.
-	partitions   map[mirror.Partition]*partition
+	partitions   map[ident.TopicPartition]*partition
 	usedAt       time.Time
 	waitingSince time.Time // zero unless it waits for the broker
 	limit        int       // the most bytes to ask for
@@ -102,7 +103,7 @@ func (r *Reader) startFetcher(ctx context.Context, at endpoint) (*fetcher, error
 	fetchCtx, cancel := context.WithCancel(ctx)
 	f := &fetcher{
 		reader: r, at: at, leader: client.SeedBrokers()[0], wake: make(chan struct{}, 1), cancel: cancel,
-		partitions: map[mirror.Partition]*partition{}, usedAt: time.Now(), limit: mirror.MinFetchBytes,
+		partitions: map[ident.TopicPartition]*partition{}, usedAt: time.Now(), limit: mirror.MinFetchBytes,
 	}
 	deliveries := make(chan *delivery)
 	r.goroutines.Go(func() {

@@ -15,6 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // This file gathers what a cursor needs to tell harmless gaps from missed tombstones.
@@ -72,7 +73,7 @@ func (f *fetcher) askPurgedEnds(ctx context.Context, r *response, claims []claim
 
 // OnAudited takes the result of a mirror.Audit that began when the copy had reached an offset. A stop reaches
 // the sink after the batches that are on their way.
-func (r *Reader) OnAudited(name mirror.Partition, offset int64, stop *mirror.Stop) {
+func (r *Reader) OnAudited(name ident.TopicPartition, offset int64, stop *mirror.Stop) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch p := r.partitions[name]; {
@@ -96,7 +97,7 @@ func (r *Reader) Throttle(ctx context.Context, bytes int, sent time.Time) {
 
 // WholeLog returns a partition as a mirror.Log, which calls onRead after each fetch. A reading fails if the
 // leader changes, since replicas compact independently.
-func WholeLog(ctx context.Context, client *kgo.Client, p mirror.Partition,
+func WholeLog(ctx context.Context, client *kgo.Client, p ident.TopicPartition,
 	onRead func(bytes int, sent time.Time),
 ) mirror.Log {
 	return func(use func(batch.View) bool) (bounds mirror.Offsets, err error) {

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/printable"
 )
 
@@ -197,7 +198,7 @@ func (l *groupListing) add(answer kmsg.OffsetFetchResponseGroup, state string) {
 				failure = err
 			case err == nil && (p.Offset >= 0 || l.share):
 				group.Offsets = append(group.Offsets, mirror.GroupOffset{
-					Partition: mirror.Partition{Topic: t.Topic, Index: p.Partition},
+					Partition: ident.TopicPartition{Topic: t.Topic, Partition: p.Partition},
 					Offset:    p.Offset, Metadata: *cmp.Or(p.Metadata, new("")),
 				})
 			}

@@ -9,10 +9,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // Leader returns a partition's leader, for requests that name their topics.
-func Leader(ctx context.Context, client *kgo.Client, p mirror.Partition) (kmsg.Requestor, error) {
+func Leader(ctx context.Context, client *kgo.Client, p ident.TopicPartition) (kmsg.Requestor, error) {
 	m, err := loadMetadata(ctx, client, []string{p.Topic})
 	if err != nil {
 		return nil, err

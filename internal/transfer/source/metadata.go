@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/peer/request"
 )
 
@@ -22,7 +23,7 @@ type metadata struct {
 	clusterID string
 	addresses map[int32]string
 	topics    map[string]kmsg.MetadataResponseTopic
-	leaders   map[mirror.Partition]leader
+	leaders   map[ident.TopicPartition]leader
 }
 
 type leader struct{ id, epoch int32 }
@@ -43,7 +44,7 @@ func loadMetadata(ctx context.Context, client kmsg.Requestor, topics []string) (
 		clusterID: *cmp.Or(resp.ClusterID, new("")),
 		addresses: map[int32]string{},
 		topics:    map[string]kmsg.MetadataResponseTopic{},
-		leaders:   map[mirror.Partition]leader{},
+		leaders:   map[ident.TopicPartition]leader{},
 	}
 	for _, b := range resp.Brokers {
 		m.addresses[b.NodeID] = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
@@ -54,7 +55,7 @@ func loadMetadata(ctx context.Context, client kmsg.Requestor, topics []string) (
 		}
 		m.topics[*t.Topic] = t
 		for _, p := range t.Partitions {
-			m.leaders[mirror.Partition{Topic: *t.Topic, Index: p.Partition}] = leader{p.Leader, p.LeaderEpoch}
+			m.leaders[ident.TopicPartition{Topic: *t.Topic, Partition: p.Partition}] = leader{p.Leader, p.LeaderEpoch}
 		}
 	}
 	return m, nil
@@ -84,7 +85,7 @@ func TopicsOnAllBrokers(ctx context.Context, client *kgo.Client, topics []string
 }
 
 // leaderOf returns a partition's leader, or why it has none.
-func (m *metadata) leaderOf(p mirror.Partition) (leader, error) {
+func (m *metadata) leaderOf(p ident.TopicPartition) (leader, error) {
 	l, ok := m.leaders[p]
 	if !ok {
 		return l, kerr.ErrorForCode(cmp.Or(m.topics[p.Topic].ErrorCode, kerr.UnknownTopicOrPartition.Code))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // maxRangeBytes is more than the batches of one Fetched take in a copy, unless the source has compacted them
@@ -19,7 +20,7 @@ const maxRangeBytes = 3 * mirror.MaxFetchBytes
 // ReadRange reads the copy's side for mirror.CompareBatches. It returns the batches that overlap the offsets
 // [from, to), up to about 24 MiB, and the log start. Those offsets must be committed.
 func ReadRange(
-	ctx context.Context, client *kgo.Client, p mirror.Partition, from, to int64,
+	ctx context.Context, client *kgo.Client, p ident.TopicPartition, from, to int64,
 ) (batches []byte, logStart int64, err error) {
 	err = retryBriefly(ctx, func() error {
 		m, err := loadMetadata(ctx, client, []string{p.Topic})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 const (
@@ -35,7 +36,7 @@ type Config struct {
 
 // Assignment tells a Reader where to read a partition.
 type Assignment struct {
-	Partition mirror.Partition
+	Partition ident.TopicPartition
 	TopicID   mirror.TopicID // the expected id; zero accepts the first that is found
 	Settings  mirror.Settings
 	Position  mirror.Position
@@ -54,7 +55,7 @@ type Assignment struct {
 // Fetched is one partition's part of a response. It is delivered once after Assign, and then whenever there
 // are batches, a gap, a new log start or a stop.
 type Fetched struct {
-	Partition mirror.Partition
+	Partition ident.TopicPartition
 	// From is the previous Next.Offset. The source has nothing in between but Batches.
 	From int64
 	// Batches are whole and verified, in format 2, and have the source's leader epochs. The sink owns them.
@@ -91,17 +92,17 @@ type Reader struct {
 	goroutines sync.WaitGroup
 
 	mu         sync.Mutex
-	partitions map[mirror.Partition]*partition
+	partitions map[ident.TopicPartition]*partition
 	fetchers   map[endpoint][]*fetcher
 	// undelivered counts the deliveries that are queued or in the sink. It is kept by name, so that a new
 	// assignment waits for those of the previous one.
-	undelivered map[mirror.Partition]int
+	undelivered map[ident.TopicPartition]int
 	budget      mirror.FetchBudget
 }
 
 // partition is one assignment. Reader.mu guards it.
 type partition struct {
-	name    mirror.Partition
+	name    ident.TopicPartition
 	topicID mirror.TopicID
 	cursor  *mirror.Cursor
 	status  Status
@@ -130,9 +131,9 @@ func NewReader(config Config) (*Reader, error) {
 		client:      client,
 		wakeRouter:  make(chan struct{}, 1),
 		responses:   make(chan struct{}, maxResponses),
-		partitions:  map[mirror.Partition]*partition{},
+		partitions:  map[ident.TopicPartition]*partition{},
 		fetchers:    map[endpoint][]*fetcher{},
-		undelivered: map[mirror.Partition]int{},
+		undelivered: map[ident.TopicPartition]int{},
 		budget:      mirror.FetchBudget{BytesPerSecond: config.BytesPerSecond},
 	}, nil
 }
@@ -168,7 +169,7 @@ func (r *Reader) Assign(assignments ...Assignment) {
 }
 
 // Remove ends the reading of partitions. A call of the sink that is just starting may still hold them.
-func (r *Reader) Remove(partitions ...mirror.Partition) {
+func (r *Reader) Remove(partitions ...ident.TopicPartition) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, name := range partitions {
@@ -192,10 +193,10 @@ func (r *Reader) SetSettings(topic string, settings mirror.Settings) {
 }
 
 // Status returns the state of each assigned partition.
-func (r *Reader) Status() map[mirror.Partition]Status {
+func (r *Reader) Status() map[ident.TopicPartition]Status {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	all := make(map[mirror.Partition]Status, len(r.partitions))
+	all := make(map[ident.TopicPartition]Status, len(r.partitions))
 	for name, p := range r.partitions {
 		if fetched := p.cursor.Position(); fetched.Offset == p.status.Position.Offset {
 			p.status.Position = fetched

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // response is the outcome of one fetch.
@@ -24,7 +25,7 @@ type response struct {
 	// localStarts is set after an empty response for starved partitions. A broker returns nothing, and gives no
 	// reason, for an offset in remote storage that is slow or over its quota.
 	localStarts *offsetAnswers
-	purgedEnds  map[mirror.Partition]*int64
+	purgedEnds  map[ident.TopicPartition]*int64
 }
 
 // partKey has either the name or the id of a topic, as the version of the response does.
@@ -71,9 +72,9 @@ func (r *response) decode(resp *kmsg.FetchResponse) {
 }
 
 func (r *response) partOf(c claim) (part, bool) {
-	key := partKey{topicID: c.topicID, index: c.name.Index}
+	key := partKey{topicID: c.topicID, index: c.name.Partition}
 	if r.byName {
-		key = partKey{topic: c.name.Topic, index: c.name.Index}
+		key = partKey{topic: c.name.Topic, index: c.name.Partition}
 	}
 	got, ok := r.parts[key]
 	got.PurgedEnd = r.purgedEnds[c.name]

@@ -18,6 +18,7 @@ import (
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/transport/memnet"
 )
 
@@ -27,13 +28,13 @@ type copying struct {
 	t       *testing.T
 	stop    func()
 	lock    sync.Mutex
-	next    map[mirror.Partition]int64
-	inSink  map[mirror.Partition]bool
+	next    map[ident.TopicPartition]int64
+	inSink  map[ident.TopicPartition]bool
 	records int
 }
 
 func startCopying(t *testing.T, config Config) *copying {
-	c := &copying{t: t, next: map[mirror.Partition]int64{}, inSink: map[mirror.Partition]bool{}}
+	c := &copying{t: t, next: map[ident.TopicPartition]int64{}, inSink: map[ident.TopicPartition]bool{}}
 	inner := config.Sink
 	config.Sink = func(ctx context.Context, response []Fetched) {
 		c.lock.Lock()
@@ -68,7 +69,7 @@ func startCopying(t *testing.T, config Config) *copying {
 	return c
 }
 
-func nth(i int) mirror.Partition { return mirror.Partition{Topic: "t", Index: int32(i)} }
+func nth(i int) ident.TopicPartition { return ident.TopicPartition{Topic: "t", Partition: int32(i)} }
 
 func (c *copying) assignFirst(n int) {
 	var all []Assignment

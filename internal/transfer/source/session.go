@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // fetchNamesUntil is the last version of Fetch that names its topics.
@@ -25,7 +26,7 @@ func addToFetch(req *kmsg.FetchRequest, q query) {
 		req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: q.name.Topic, TopicID: q.topicID})
 	}
 	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.CurrentLeaderEpoch, p.FetchOffset = q.name.Index, q.leaderEpoch, q.offset
+	p.Partition, p.CurrentLeaderEpoch, p.FetchOffset = q.name.Partition, q.leaderEpoch, q.offset
 	p.PartitionMaxBytes = mirror.MaxFetchBytes
 	topic := &req.Topics[len(req.Topics)-1]
 	topic.Partitions = append(topic.Partitions, p)
@@ -34,14 +35,14 @@ func addToFetch(req *kmsg.FetchRequest, q query) {
 // session is the client's side of a fetch session (KIP-227), in which idle partitions cost no bytes.
 type session struct {
 	id, epoch int32 // Epoch 0 replaces the session with a new one.
-	sent      map[mirror.Partition]claim
+	sent      map[ident.TopicPartition]claim
 }
 
 // request returns a request for exactly the given partitions. It may reorder them.
 func (s *session) request(claims []claim) *kmsg.FetchRequest {
 	req := newFetchRequest()
 	if s.epoch == 0 || s.hasReturned(claims) {
-		s.epoch, s.sent = 0, make(map[mirror.Partition]claim, len(claims))
+		s.epoch, s.sent = 0, make(map[ident.TopicPartition]claim, len(claims))
 		sortByService(claims) // A broker that grants no session serves them in this order.
 	}
 	req.SessionID, req.SessionEpoch = s.id, s.epoch
@@ -70,14 +71,14 @@ func (s *session) hasReturned(claims []claim) bool {
 
 func (s *session) forgetOthers(req *kmsg.FetchRequest, claims []claim) {
 	others := s.sent
-	s.sent = make(map[mirror.Partition]claim, len(claims))
+	s.sent = make(map[ident.TopicPartition]claim, len(claims))
 	for _, c := range claims {
 		s.sent[c.name] = c
 		delete(others, c.name)
 	}
 	for name, c := range others {
 		req.ForgottenTopics = append(req.ForgottenTopics, kmsg.FetchRequestForgottenTopic{
-			Topic: name.Topic, TopicID: c.topicID, Partitions: []int32{name.Index},
+			Topic: name.Topic, TopicID: c.topicID, Partitions: []int32{name.Partition},
 		})
 	}
 }

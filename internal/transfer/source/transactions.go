@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/clock"
-	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // stateCommitting is the state of a transaction while its commit markers are written.
@@ -32,15 +32,15 @@ func FindLeaders(ctx context.Context, client *kgo.Client, topics []string) (Lead
 }
 
 // Partitions returns a topic's partitions, or none if it is absent or hidden.
-func (l Leaders) Partitions(topic string) (partitions []mirror.Partition) {
+func (l Leaders) Partitions(topic string) (partitions []ident.TopicPartition) {
 	for _, p := range l.metadata.topics[topic].Partitions {
-		partitions = append(partitions, mirror.Partition{Topic: topic, Index: p.Partition})
+		partitions = append(partitions, ident.TopicPartition{Topic: topic, Partition: p.Partition})
 	}
 	return partitions
 }
 
 // Read returns the batches of the committed offsets [from, to), within the bound of ReadRange.
-func (l Leaders) Read(ctx context.Context, p mirror.Partition, from, to int64) ([]byte, error) {
+func (l Leaders) Read(ctx context.Context, p ident.TopicPartition, from, to int64) ([]byte, error) {
 	leader, err := l.metadata.leaderOf(p)
 	if err != nil {
 		return nil, err
@@ -50,19 +50,19 @@ func (l Leaders) Read(ctx context.Context, p mirror.Partition, from, to int64) (
 }
 
 // HighWatermarks returns the high watermarks of all the partitions, or an error.
-func (l Leaders) HighWatermarks(ctx context.Context, partitions []mirror.Partition,
-) (map[mirror.Partition]int64, error) {
+func (l Leaders) HighWatermarks(ctx context.Context, partitions []ident.TopicPartition,
+) (map[ident.TopicPartition]int64, error) {
 	return l.listOffsets(ctx, partitions, highWatermarkOffset)
 }
 
 // LastStableOffsets returns the last stable offsets of all the partitions, or an error.
-func (l Leaders) LastStableOffsets(ctx context.Context, partitions []mirror.Partition,
-) (map[mirror.Partition]int64, error) {
+func (l Leaders) LastStableOffsets(ctx context.Context, partitions []ident.TopicPartition,
+) (map[ident.TopicPartition]int64, error) {
 	return l.listOffsets(ctx, partitions, lastStableOffset)
 }
 
-func (l Leaders) listOffsets(ctx context.Context, partitions []mirror.Partition, kind offsetKind,
-) (offsets map[mirror.Partition]int64, failure error) {
+func (l Leaders) listOffsets(ctx context.Context, partitions []ident.TopicPartition, kind offsetKind,
+) (offsets map[ident.TopicPartition]int64, failure error) {
 	byLeader := map[int32][]query{}
 	for _, p := range partitions {
 		leader, err := l.metadata.leaderOf(p)
@@ -71,7 +71,7 @@ func (l Leaders) listOffsets(ctx context.Context, partitions []mirror.Partition,
 		}
 		byLeader[leader.id] = append(byLeader[leader.id], query{name: p, leaderEpoch: leader.epoch})
 	}
-	offsets = make(map[mirror.Partition]int64, len(partitions))
+	offsets = make(map[ident.TopicPartition]int64, len(partitions))
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for id, queries := range byLeader {
@@ -97,7 +97,7 @@ func (l Leaders) listOffsets(ctx context.Context, partitions []mirror.Partition,
 
 // Producer is what a partition knows of a transactional producer.
 type Producer struct {
-	Partition mirror.Partition
+	Partition ident.TopicPartition
 	ID        int64
 	Epoch     int16
 	LastMs    int64 // the timestamp of its last batch or marker
@@ -106,14 +106,14 @@ type Producer struct {
 
 // TransactionalProducers describes the producers of partitions, which takes Read on their topics. Beside an
 // error, it returns what it could read.
-func TransactionalProducers(ctx context.Context, client *kgo.Client, partitions []mirror.Partition,
+func TransactionalProducers(ctx context.Context, client *kgo.Client, partitions []ident.TopicPartition,
 ) (producers []Producer, failure error) {
 	if len(partitions) == 0 {
 		return nil, nil
 	}
 	indexes := map[string][]int32{}
 	for _, p := range partitions {
-		indexes[p.Topic] = append(indexes[p.Topic], p.Index)
+		indexes[p.Topic] = append(indexes[p.Topic], p.Partition)
 	}
 	req := kmsg.NewPtrDescribeProducersRequest()
 	for topic, some := range indexes {
@@ -125,7 +125,7 @@ func TransactionalProducers(ctx context.Context, client *kgo.Client, partitions 
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			name := mirror.Partition{Topic: t.Topic, Index: p.Partition}
+			name := ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}
 			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
 				failure = fmt.Errorf("describe the producers of %s: %w", name, err)
 			}
