@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/format/record"
@@ -54,8 +55,8 @@ type group struct {
 	syncTimer         *timer // removes the members that send no SyncGroup
 	hasClassicRecord  bool   // the log has a classic group record for this group
 
-	offsets        map[TopicPartition]*committedOffset
-	pendingOffsets map[TopicPartition]pendingCommits // of open transactions
+	offsets        map[ident.TopicPartition]*committedOffset
+	pendingOffsets map[ident.TopicPartition]pendingCommits // of open transactions
 
 	streams  *streamsGroup
 	consumer *consumerGroup

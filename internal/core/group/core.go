@@ -10,6 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/sortedmap"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
 )
@@ -189,7 +190,7 @@ func (c *Core) group(id string) *group {
 }
 
 func (c *Core) newGroup(id string) *group {
-	g := &group{id: id, stateSince: c.nowMillis(), offsets: map[TopicPartition]*committedOffset{}}
+	g := &group{id: id, stateSince: c.nowMillis(), offsets: map[ident.TopicPartition]*committedOffset{}}
 	g.joinTimer = newTimer(func() { c.onJoinTimer(g) })
 	g.syncTimer = newTimer(func() { c.onSyncTimer(g) })
 	c.groups.Set(id, g)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/streams"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/testing/alloctest"
 )
@@ -240,7 +241,7 @@ func TestDeletingAnUnrelatedTopicVisitsNoOffsets(t *testing.T) {
 	s := newScaleHarness(2, 2)
 	s.step(s.commitAll("g"))
 	planted := &committedOffset{}
-	s.core.group("g").offsets[TopicPartition{"other", 0}] = planted
+	s.core.group("g").offsets[ident.TopicPartition{Topic: "other", Partition: 0}] = planted
 	s.step(&TopicsDeleted{Topics: []string{"other"}})
 	if planted.topicDeleted {
 		t.Error("the deletion of a topic without offsets searched the group's offsets")

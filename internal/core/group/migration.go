@@ -6,6 +6,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
@@ -153,7 +154,7 @@ func (c *Core) replaceGroupKeepingOffsets(g *group) *group {
 	replacement := c.newGroup(g.id)
 	replacement.offsets, replacement.pendingOffsets = g.offsets, g.pendingOffsets
 	if replacement.pendingOffsets == nil {
-		replacement.pendingOffsets = map[TopicPartition]pendingCommits{}
+		replacement.pendingOffsets = map[ident.TopicPartition]pendingCommits{}
 		g.pendingOffsets = replacement.pendingOffsets
 	}
 	c.onRollback(func() {

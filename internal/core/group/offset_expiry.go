@@ -1,6 +1,9 @@
 package group
 
-import "github.com/kalda/kalda/internal/format/record"
+import (
+	"github.com/kalda/kalda/internal/format/ident"
+	"github.com/kalda/kalda/internal/format/record"
+)
 
 // An offset's retention counts from its last use: its commit, or the end of the subscription to its topic.
 // KIP-211 does that only for a classic group that becomes empty. Counting from the commit alone would delete
@@ -33,7 +36,7 @@ func (c *Core) restoreSubscriptionTimes(g *group) {
 
 // isOffsetExpired reports whether an offset's retention has passed. An offset never expires while the group
 // subscribes to its topic, or while a transaction has a pending offset for the partition.
-func (c *Core) isOffsetExpired(g *group, tp TopicPartition, now int64) bool {
+func (c *Core) isOffsetExpired(g *group, tp ident.TopicPartition, now int64) bool {
 	o := g.offsets[tp]
 	if g.pendingOffsets[tp] != nil || g.isSubscribedTo(tp.Topic) {
 		return false

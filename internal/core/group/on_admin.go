@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
@@ -81,7 +82,7 @@ func (c *Core) onDelete(in *Delete) Output {
 			return &Deleted{StateToDelete: ps}
 		}
 	}
-	c.deleteOffsets(g, g.partitionsWhere(func(TopicPartition) bool { return true }))
+	c.deleteOffsets(g, g.partitionsWhere(func(ident.TopicPartition) bool { return true }))
 	c.deleteGroup(g)
 	return &Deleted{}
 }

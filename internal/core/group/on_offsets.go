@@ -1,7 +1,6 @@
 package group
 
 import (
-	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -9,6 +8,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
 )
@@ -35,7 +35,7 @@ type committedOffset struct {
 }
 
 // replaceOffset makes o the committed offset of a partition, and continues the history of the previous one.
-func (g *group) replaceOffset(tp TopicPartition, o *committedOffset) {
+func (g *group) replaceOffset(tp ident.TopicPartition, o *committedOffset) {
 	o.changeTime, o.commits = o.commitTime, 1
 	if old := g.offsets[tp]; old != nil {
 		o.commits += old.commits
@@ -47,7 +47,7 @@ func (g *group) replaceOffset(tp TopicPartition, o *committedOffset) {
 }
 
 // storeOffset applies a commit in memory.
-func (c *Core) storeOffset(g *group, tp TopicPartition, o *committedOffset) {
+func (c *Core) storeOffset(g *group, tp ident.TopicPartition, o *committedOffset) {
 	before := len(g.offsets)
 	g.replaceOffset(tp, o)
 	if len(g.offsets) > before {
@@ -56,7 +56,7 @@ func (c *Core) storeOffset(g *group, tp TopicPartition, o *committedOffset) {
 }
 
 // resetOffset puts back an earlier committed offset of a partition, or removes the offset if o is nil.
-func (c *Core) resetOffset(g *group, tp TopicPartition, o *committedOffset) {
+func (c *Core) resetOffset(g *group, tp ident.TopicPartition, o *committedOffset) {
 	before := len(g.offsets)
 	if o == nil {
 		delete(g.offsets, tp)
@@ -79,11 +79,7 @@ type pendingPartitions map[groupPartition]struct{}
 
 type groupPartition struct {
 	group string
-	TopicPartition
-}
-
-func compareTopicPartition(a, b TopicPartition) int {
-	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	ident.TopicPartition
 }
 
 func (c *Core) onCommit(in *Commit) Output {
@@ -218,7 +214,7 @@ func (c *Core) commitOffset(g *group, o *CommitOffset, retention time.Duration) 
 
 // deleteOffset writes a tombstone for a partition, which removes the partition's committed offset and its
 // offsets in open transactions.
-func (c *Core) deleteOffset(g *group, tp TopicPartition) offsetUndo {
+func (c *Core) deleteOffset(g *group, tp ident.TopicPartition) offsetUndo {
 	k := record.GroupKey{Kind: record.KindOffsetCommit, Group: g.id, Topic: tp.Topic, Partition: tp.Partition}
 	c.appendRecord(k.Encode(), nil)
 	u := offsetUndo{tp, g.offsets[tp], c.takePendingOffsets(g, tp)}
@@ -229,7 +225,7 @@ func (c *Core) deleteOffset(g *group, tp TopicPartition) offsetUndo {
 // offsetUndo holds a partition's offsets from before a commit or a tombstone. old is nil if the partition had
 // no committed offset, and pending is nil if the change removed no offsets of open transactions.
 type offsetUndo struct {
-	TopicPartition
+	ident.TopicPartition
 	old     *committedOffset
 	pending pendingCommits
 }
@@ -263,7 +259,7 @@ func (c *Core) onFetch(in *Fetch) Output {
 		}
 	}
 	out := &Fetched{}
-	omit := func(tp TopicPartition) bool {
+	omit := func(tp ident.TopicPartition) bool {
 		gone := g.offsets[tp].isOfDeletedTopic(in.Image)
 		out.HasOmittedOffsets = out.HasOmittedOffsets || gone
 		return gone
@@ -300,12 +296,12 @@ func (o *committedOffset) isOfDeletedTopic(img *meta.Image) bool {
 }
 
 // committedPartitions returns the partitions that have a committed offset, sorted.
-func (g *group) committedPartitions() []TopicPartition {
-	tps := make([]TopicPartition, 0, len(g.offsets))
+func (g *group) committedPartitions() []ident.TopicPartition {
+	tps := make([]ident.TopicPartition, 0, len(g.offsets))
 	for tp := range g.offsets {
 		tps = append(tps, tp)
 	}
-	slices.SortFunc(tps, compareTopicPartition)
+	slices.SortFunc(tps, ident.TopicPartition.Compare)
 	return tps
 }
 
@@ -322,7 +318,7 @@ func (c *Core) onDeleteOffsets(in *DeleteOffsets) Output {
 		return &PartitionCodes{Code: kerr.NonEmptyGroup}
 	}
 	out := &PartitionCodes{PerPartition: make([]kerr.Code, len(in.Partitions))}
-	var deletable []TopicPartition
+	var deletable []ident.TopicPartition
 	for i, tp := range in.Partitions {
 		if g.isSubscribedTo(tp.Topic) {
 			out.PerPartition[i] = kerr.GroupSubscribedToTopic
@@ -348,7 +344,7 @@ func (g *group) isSubscribedTo(topic string) bool {
 
 // deleteOffsets writes tombstones for those partitions that have a committed or a pending offset. A batch may
 // end after each tombstone, so the number of tombstones is not limited by the size of a batch.
-func (c *Core) deleteOffsets(g *group, tps []TopicPartition) {
+func (c *Core) deleteOffsets(g *group, tps []ident.TopicPartition) {
 	for _, tp := range tps {
 		if g.offsets[tp] != nil || g.pendingOffsets[tp] != nil {
 			undo := []offsetUndo{c.deleteOffset(g, tp)}
@@ -359,7 +355,7 @@ func (c *Core) deleteOffsets(g *group, tps []TopicPartition) {
 }
 
 // partitionsWhere returns the matching partitions that have a committed or a pending offset, sorted.
-func (g *group) partitionsWhere(match func(TopicPartition) bool) (found []TopicPartition) {
+func (g *group) partitionsWhere(match func(ident.TopicPartition) bool) (found []ident.TopicPartition) {
 	for tp := range g.offsets {
 		if match(tp) {
 			found = append(found, tp)
@@ -370,7 +366,7 @@ func (g *group) partitionsWhere(match func(TopicPartition) bool) (found []TopicP
 			found = append(found, tp)
 		}
 	}
-	slices.SortFunc(found, compareTopicPartition)
+	slices.SortFunc(found, ident.TopicPartition.Compare)
 	return found
 }
 
@@ -394,8 +390,8 @@ func (c *Core) onTopicsDeleted(in *TopicsDeleted) {
 
 // deleteTopicOffsets deletes a group's offsets of the deleted topics with the given names and ids.
 func (c *Core) deleteTopicOffsets(g *group, names map[string]bool, ids map[UUID]bool) {
-	var deletable []TopicPartition
-	for _, tp := range g.partitionsWhere(func(tp TopicPartition) bool { return names[tp.Topic] }) {
+	var deletable []ident.TopicPartition
+	for _, tp := range g.partitionsWhere(func(tp ident.TopicPartition) bool { return names[tp.Topic] }) {
 		for _, o := range append(slices.Collect(maps.Values(g.pendingOffsets[tp])), g.offsets[tp]) {
 			if o != nil && (o.topicID == UUID{} || ids[o.topicID]) {
 				o.topicDeleted = true
@@ -433,7 +429,7 @@ func setOf[T comparable](elements []T) map[T]bool {
 
 // hasOnlyDeletedTopicOffsets reports whether a partition's committed and pending offsets all belong to
 // deleted topics. Only then may a tombstone be written, because it removes all of these offsets together.
-func (g *group) hasOnlyDeletedTopicOffsets(tp TopicPartition) bool {
+func (g *group) hasOnlyDeletedTopicOffsets(tp ident.TopicPartition) bool {
 	survives := func(o *committedOffset) bool { return o != nil && !o.topicDeleted }
 	for _, o := range g.pendingOffsets[tp] {
 		if survives(o) {
@@ -454,7 +450,8 @@ func (c *Core) onExpiryTimer() {
 	})
 	for _, g := range groups {
 		c.noteSubscriptions(g)
-		c.deleteOffsets(g, g.partitionsWhere(func(tp TopicPartition) bool { return c.isOffsetExpired(g, tp, now) }))
+		isExpired := func(tp ident.TopicPartition) bool { return c.isOffsetExpired(g, tp, now) }
+		c.deleteOffsets(g, g.partitionsWhere(isExpired))
 		if g.state == stateEmpty && len(g.pendingMembers) == 0 && len(g.offsets) == 0 &&
 			len(g.pendingOffsets) == 0 && g.share == nil && !g.isNonClassicWithMembers() {
 			c.deleteGroup(g)

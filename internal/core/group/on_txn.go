@@ -3,6 +3,7 @@ package group
 import (
 	"slices"
 
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
 )
@@ -112,7 +113,7 @@ func (c *Core) writePendingOffset(g *group, o *CommitOffset, producer int64) {
 
 // pendingOffsetUndo holds the pending offset that a TxnOffsetCommit replaced, or nil if there was none.
 type pendingOffsetUndo struct {
-	TopicPartition
+	ident.TopicPartition
 	old *committedOffset
 }
 
@@ -130,7 +131,7 @@ func (c *Core) revertPendingOffsets(g *group, producer int64, undo []pendingOffs
 }
 
 // removePendingOffset removes a partition's offset from a producer's open transaction.
-func (c *Core) removePendingOffset(g *group, tp TopicPartition, producer int64) {
+func (c *Core) removePendingOffset(g *group, tp ident.TopicPartition, producer int64) {
 	delete(c.pendingByProducer[producer], groupPartition{g.id, tp})
 	if len(c.pendingByProducer[producer]) == 0 {
 		delete(c.pendingByProducer, producer)
@@ -162,7 +163,7 @@ func (c *Core) onEndTxn(in *EndTxn) Output {
 // endTxnUndo holds a partition's committed and pending offset from before a transaction's marker.
 type endTxnUndo struct {
 	g *group
-	TopicPartition
+	ident.TopicPartition
 	old, pending *committedOffset
 }
 

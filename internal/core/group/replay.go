@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/format/record"
 )
@@ -43,7 +44,7 @@ func (c *Core) Replay(offset, producer, timestamp int64, key, value []byte) erro
 }
 
 func (c *Core) replayOffset(k *record.GroupKey, producer int64, value []byte) error {
-	tp := TopicPartition{k.Topic, k.Partition}
+	tp := ident.TopicPartition{Topic: k.Topic, Partition: k.Partition}
 	g := c.group(k.Group)
 	c.offsetSequence++
 	if value == nil {
@@ -97,7 +98,7 @@ func (c *Core) ReplayTxnMarker(producer int64, commit bool) {
 }
 
 // takePendingOffsets removes a partition's offsets from all open transactions, and returns them.
-func (c *Core) takePendingOffsets(g *group, tp TopicPartition) pendingCommits {
+func (c *Core) takePendingOffsets(g *group, tp ident.TopicPartition) pendingCommits {
 	taken := maps.Clone(g.pendingOffsets[tp])
 	for producer := range taken {
 		c.removePendingOffset(g, tp, producer)
@@ -106,12 +107,12 @@ func (c *Core) takePendingOffsets(g *group, tp TopicPartition) pendingCommits {
 }
 
 // setPendingOffset makes o the offset that the producer's transaction will commit for the partition.
-func (c *Core) setPendingOffset(g *group, tp TopicPartition, producer int64, o *committedOffset) {
+func (c *Core) setPendingOffset(g *group, tp ident.TopicPartition, producer int64, o *committedOffset) {
 	if c.pendingByProducer[producer] == nil {
 		c.pendingByProducer[producer] = pendingPartitions{}
 	}
 	if g.pendingOffsets == nil {
-		g.pendingOffsets = map[TopicPartition]pendingCommits{}
+		g.pendingOffsets = map[ident.TopicPartition]pendingCommits{}
 	}
 	if g.pendingOffsets[tp] == nil {
 		g.pendingOffsets[tp] = pendingCommits{}

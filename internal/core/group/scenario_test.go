@@ -12,6 +12,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
 )
@@ -309,13 +310,13 @@ func (w *harness) printState(id string) {
 	}
 }
 
-func parseTopicPartition(s string) TopicPartition {
+func parseTopicPartition(s string) ident.TopicPartition {
 	i := strings.LastIndexByte(s, '-')
 	n, _ := strconv.Atoi(s[i+1:])
-	return TopicPartition{s[:i], int32(n)}
+	return ident.TopicPartition{Topic: s[:i], Partition: int32(n)}
 }
 
-func parseTopicPartitions(s string) (tps []TopicPartition) {
+func parseTopicPartitions(s string) (tps []ident.TopicPartition) {
 	for x := range strings.SplitSeq(s, ",") {
 		tps = append(tps, parseTopicPartition(x))
 	}

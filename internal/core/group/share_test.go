@@ -14,6 +14,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/format/record"
@@ -363,7 +364,7 @@ func (h *shareSimulation) step(t *rapid.T) {
 	case 5, 6:
 		h.answerInitRequests(t)
 	case 7:
-		h.send(t, &AlterShareOffsets{Group: "g", Offsets: []ShareStartOffset{{TopicPartition{"a", 1}, 7}}, Image: h.image})
+		h.send(t, &AlterShareOffsets{Group: "g", Offsets: []ShareStartOffset{{ident.TopicPartition{Topic: "a", Partition: 1}, 7}}, Image: h.image})
 	case 8:
 		out := h.send(t, &Delete{Group: "g"}).(*Deleted)
 		if out.StateToDelete != nil && rapid.Bool().Draw(t, "state deleted") {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
@@ -89,7 +90,7 @@ type AlterShareOffsets struct {
 
 // ShareStartOffset is a partition's new start offset.
 type ShareStartOffset struct {
-	TopicPartition
+	ident.TopicPartition
 	StartOffset int64
 }
 

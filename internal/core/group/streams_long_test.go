@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/streams"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
@@ -52,7 +53,7 @@ func TestStreamsCommitsUnderRandomEvents(t *testing.T) {
 		code := func(o ownership) kerr.Code {
 			return a.core.checkTxnCommit(a.core.group("g"), &TxnCommit{Commit: Commit{
 				Group: "g", Member: o.member, Generation: o.epoch, SupportsMemberEpochs: true,
-				Offsets: []CommitOffset{{TopicPartition: TopicPartition{"in", o.partition}}},
+				Offsets: []CommitOffset{{TopicPartition: ident.TopicPartition{Topic: "in", Partition: o.partition}}},
 			}})
 		}
 		for step := range 200 {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
@@ -23,7 +24,7 @@ func TestOffsetsBelongToATopicID(t *testing.T) {
 	}
 	commit := func(partition int32, topic UUID, offset int64) *Commit {
 		return &Commit{Group: "g", Generation: -1, Retention: -1, Offsets: []CommitOffset{
-			{TopicPartition: TopicPartition{"t", partition}, TopicID: topic, Offset: offset},
+			{TopicPartition: ident.TopicPartition{Topic: "t", Partition: partition}, TopicID: topic, Offset: offset},
 		}}
 	}
 	want := func(in *Fetch, omitted bool, offsets ...int64) {
@@ -45,7 +46,7 @@ func TestOffsetsBelongToATopicID(t *testing.T) {
 	step(&TxnCommit{Commit: *commit(3, recreated, 23), ProducerID: 1})
 	step(&TxnCommit{Commit: *commit(4, deleted, 24), ProducerID: 1})
 	want(&Fetch{Image: img, All: true}, true, 11, 12)
-	want(&Fetch{Image: img, Partitions: []TopicPartition{{"t", 0}, {"t", 1}}}, true, -1, 11)
+	want(&Fetch{Image: img, Partitions: []ident.TopicPartition{{Topic: "t", Partition: 0}, {Topic: "t", Partition: 1}}}, true, -1, 11)
 
 	step(&TopicsDeleted{Topics: []string{"t"}, IDs: []UUID{deleted}})
 	step(&EndTxn{ProducerID: 1, Committed: true})
@@ -55,7 +56,7 @@ func TestOffsetsBelongToATopicID(t *testing.T) {
 // The log refuses the first tombstone. Without another, the next coordinator would serve the offset.
 func TestRefusedTombstoneIsRetriedAroundATransaction(t *testing.T) {
 	offset := Commit{Group: "g", Generation: -1, Retention: -1, Offsets: []CommitOffset{
-		{TopicPartition: TopicPartition{"t", 0}, Offset: 7},
+		{TopicPartition: ident.TopicPartition{Topic: "t", Partition: 0}, Offset: 7},
 	}}
 	pending := &TxnCommit{Commit: offset, ProducerID: 1}
 	for name, steps := range map[string]struct{ before, after []Input }{

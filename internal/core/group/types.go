@@ -6,6 +6,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
@@ -249,12 +250,6 @@ type LeaveReply struct {
 	Codes []kerr.Code
 }
 
-// TopicPartition names a partition.
-type TopicPartition struct {
-	Topic     string
-	Partition int32
-}
-
 // Commit is an OffsetCommit request.
 type Commit struct {
 	Group, Member        string
@@ -267,7 +262,7 @@ type Commit struct {
 
 // CommitOffset is one offset of a Commit.
 type CommitOffset struct {
-	TopicPartition
+	ident.TopicPartition
 	TopicID     UUID
 	Offset      int64
 	LeaderEpoch int32
@@ -289,7 +284,7 @@ type Fetch struct {
 	HasEmptyMemberID bool  // the member id of the request is empty rather than null
 	MemberEpoch      int32 // negative: the request has none
 	All              bool  // fetch every offset of the group, instead of Partitions
-	Partitions       []TopicPartition
+	Partitions       []ident.TopicPartition
 	RequireStable    bool
 	Image            *meta.Image // offsets whose topic id is not in it are omitted; may be nil
 }
@@ -304,7 +299,7 @@ type Fetched struct {
 
 // FetchedOffset is the result for one partition. Offset is -1 if none is committed.
 type FetchedOffset struct {
-	TopicPartition
+	ident.TopicPartition
 	Offset      int64
 	LeaderEpoch int32
 	Metadata    string
@@ -318,7 +313,7 @@ type FetchedOffset struct {
 // subscribed to.
 type DeleteOffsets struct {
 	Group      string
-	Partitions []TopicPartition
+	Partitions []ident.TopicPartition
 }
 
 // Delete deletes a group. If the share coordinator may have state for a share group, that takes two Delete

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
@@ -140,14 +141,8 @@ func scanPartitionState(data []byte) (j partitionStateJSON, ok bool) {
 	return j, ok
 }
 
-// TopicPartition names a partition.
-type TopicPartition struct {
-	Topic     string
-	Partition int32
-}
-
 // PartitionList is the body of PreferredElectionPath and of the children of ISRChangesPath.
-type PartitionList []TopicPartition
+type PartitionList []ident.TopicPartition
 
 // Reassignment asks for a partition to be moved to other replicas.
 type Reassignment struct {
@@ -193,7 +188,7 @@ func DecodePartitionList(data []byte) (PartitionList, error) {
 	entries, err := decodePartitions(data)
 	var list PartitionList
 	for _, e := range entries {
-		list = append(list, TopicPartition{e.Topic, *e.Partition})
+		list = append(list, ident.TopicPartition{Topic: e.Topic, Partition: *e.Partition})
 	}
 	return list, err
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/obs"
 )
@@ -16,31 +17,31 @@ func deleteGroups(r *report, _ *kmsg.DeleteGroupsRequest, resp *kmsg.DeleteGroup
 }
 
 func resetOffsets(r *report, req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse) {
-	results := codes[partition]{}
+	results := codes[ident.TopicPartition]{}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			results.set(partition{r.nameOf(t.Topic, t.TopicID), p.Partition}, p.ErrorCode)
+			results.set(ident.TopicPartition{Topic: r.nameOf(t.Topic, t.TopicID), Partition: p.Partition}, p.ErrorCode)
 		}
 	}
 	for _, t := range req.Topics {
 		name := r.nameOf(t.Topic, t.TopicID)
 		for _, p := range t.Partitions {
-			code := results.of(partition{name, p.Partition})
+			code := results.of(ident.TopicPartition{Topic: name, Partition: p.Partition})
 			r.addPart(group(req.Group), code, "%s-%d=%d", name, p.Partition, p.Offset)
 		}
 	}
 }
 
 func deleteOffsets(r *report, req *kmsg.OffsetDeleteRequest, resp *kmsg.OffsetDeleteResponse) {
-	results := codes[partition]{}
+	results := codes[ident.TopicPartition]{}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			results.set(partition{t.Topic, p.Partition}, p.ErrorCode)
+			results.set(ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}, p.ErrorCode)
 		}
 	}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			code := cmp.Or(resp.ErrorCode, results.of(partition{t.Topic, p.Partition}))
+			code := cmp.Or(resp.ErrorCode, results.of(ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}))
 			r.addPart(group(req.Group), code, "%s-%d", obs.Clip(t.Topic), p.Partition)
 		}
 	}
@@ -49,15 +50,15 @@ func deleteOffsets(r *report, req *kmsg.OffsetDeleteRequest, resp *kmsg.OffsetDe
 func alterShareOffsets(
 	r *report, req *kmsg.AlterShareGroupOffsetsRequest, resp *kmsg.AlterShareGroupOffsetsResponse,
 ) {
-	results := codes[partition]{}
+	results := codes[ident.TopicPartition]{}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			results.set(partition{t.Topic, p.Partition}, p.ErrorCode)
+			results.set(ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}, p.ErrorCode)
 		}
 	}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			code := cmp.Or(resp.ErrorCode, results.of(partition{t.Topic, p.Partition}))
+			code := cmp.Or(resp.ErrorCode, results.of(ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}))
 			r.addPart(group(req.GroupID), code, "%s-%d=%d", obs.Clip(t.Topic), p.Partition, p.StartOffset)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/obs"
@@ -60,15 +61,16 @@ func createPartitions(r *report, req *kmsg.CreatePartitionsRequest, resp *kmsg.C
 }
 
 func deleteRecords(r *report, req *kmsg.DeleteRecordsRequest, resp *kmsg.DeleteRecordsResponse) {
-	results := codes[partition]{}
+	results := codes[ident.TopicPartition]{}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			results.set(partition{t.Topic, p.Partition}, p.ErrorCode)
+			results.set(ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}, p.ErrorCode)
 		}
 	}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			r.addPart(topic(t.Topic), results.of(partition{t.Topic, p.Partition}), "%d=%d", p.Partition, p.Offset)
+			code := results.of(ident.TopicPartition{Topic: t.Topic, Partition: p.Partition})
+			r.addPart(topic(t.Topic), code, "%d=%d", p.Partition, p.Offset)
 		}
 	}
 }
@@ -76,10 +78,10 @@ func deleteRecords(r *report, req *kmsg.DeleteRecordsRequest, resp *kmsg.DeleteR
 func reassign(
 	r *report, req *kmsg.AlterPartitionAssignmentsRequest, resp *kmsg.AlterPartitionAssignmentsResponse,
 ) {
-	results := codes[partition]{}
+	results := codes[ident.TopicPartition]{}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			results.set(partition{t.Topic, p.Partition}, p.ErrorCode)
+			results.set(ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}, p.ErrorCode)
 		}
 	}
 	for _, t := range req.Topics {
@@ -88,23 +90,24 @@ func reassign(
 			if p.Replicas != nil {
 				target = fmt.Sprint(p.Replicas)
 			}
-			code := cmp.Or(resp.ErrorCode, results.of(partition{t.Topic, p.Partition}))
+			code := cmp.Or(resp.ErrorCode, results.of(ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}))
 			r.addPart(topic(t.Topic), code, "%d=%s", p.Partition, target)
 		}
 	}
 }
 
 func moveReplicas(r *report, req *kmsg.AlterReplicaLogDirsRequest, resp *kmsg.AlterReplicaLogDirsResponse) {
-	results := codes[partition]{}
+	results := codes[ident.TopicPartition]{}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			results.set(partition{t.Topic, p.Partition}, p.ErrorCode)
+			results.set(ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}, p.ErrorCode)
 		}
 	}
 	for _, dir := range req.Dirs {
 		for _, t := range dir.Topics {
 			for _, p := range t.Partitions {
-				r.addPart(topic(t.Topic), results.of(partition{t.Topic, p}), "%d=%s", p, obs.Clip(dir.Dir))
+				code := results.of(ident.TopicPartition{Topic: t.Topic, Partition: p})
+				r.addPart(topic(t.Topic), code, "%d=%s", p, obs.Clip(dir.Dir))
 			}
 		}
 	}

@@ -91,12 +91,6 @@ func resultOf(code kerr.Code) Result {
 // codes has the error codes of a response, whose items need not be in the order of the request.
 type codes[K comparable] map[K]int16
 
-// partition is a key of codes.
-type partition struct {
-	topic string
-	index int32
-}
-
 // set keeps a success, so that naming an item twice does not make its change look refused.
 func (c codes[K]) set(key K, code int16) {
 	if _, known := c[key]; !known || code == 0 {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/kafka/replication/peerlog"
@@ -24,7 +25,7 @@ func (b *Broker) serveListOffsets(r *wire.Request) {
 		return
 	}
 	req := &q.ListOffsetsRequest
-	var repeated map[topicPartition]bool
+	var repeated map[ident.TopicPartition]bool
 	if req.Version >= 1 { // Since then, a partition that is listed twice gets INVALID_REQUEST.
 		repeated = q.repeatedPartitions()
 	}
@@ -41,7 +42,7 @@ func (b *Broker) serveListOffsets(r *wire.Request) {
 			query, answer := &t.Partitions[j], &out.Partitions[j]
 			answer.Partition, answer.Offset, answer.Timestamp, answer.LeaderEpoch = query.Partition, -1, -1, -1
 			code := cmp.Or(denied, kerr.InvalidRequest)
-			isRepeated := repeated != nil && repeated[topicPartition{t.Topic, query.Partition}]
+			isRepeated := repeated != nil && repeated[ident.TopicPartition{Topic: t.Topic, Partition: query.Partition}]
 			if denied == kerr.None && !isRepeated {
 				code = b.lookUpOffset(req, topic, query, answer)
 			}

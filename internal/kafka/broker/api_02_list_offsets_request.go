@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/kafka/broker/wirecodec"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
@@ -140,14 +141,9 @@ func (q *listOffsets) findNextTopics(table *partition.Table) {
 	partition.Prefetch(q.prefetched)
 }
 
-type topicPartition struct {
-	topic     string
-	partition int32
-}
-
 // repeatedPartitions returns the partitions that the request lists more than once, or nil. Most requests
 // repeat nothing, so it sorts numbers instead of hashing each partition's name.
-func (q *listOffsets) repeatedPartitions() (repeated map[topicPartition]bool) {
+func (q *listOffsets) repeatedPartitions() (repeated map[ident.TopicPartition]bool) {
 	topics, firstIndexes := q.Topics, q.firstIndexes
 	keys := q.keys[:0] // the topic's first index in the high half, the partition in the low half
 	for i := range topics {
@@ -167,9 +163,9 @@ func (q *listOffsets) repeatedPartitions() (repeated map[topicPartition]bool) {
 			continue
 		}
 		if repeated == nil {
-			repeated = map[topicPartition]bool{}
+			repeated = map[ident.TopicPartition]bool{}
 		}
-		repeated[topicPartition{topics[keys[i]>>32].Topic, int32(keys[i])}] = true
+		repeated[ident.TopicPartition{Topic: topics[keys[i]>>32].Topic, Partition: int32(keys[i])}] = true
 	}
 	return repeated
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
@@ -126,7 +127,7 @@ func (b *Broker) fetchOffsets(
 			continue
 		}
 		for _, p := range t.Partitions {
-			in.Partitions = append(in.Partitions, group.TopicPartition{Topic: name, Partition: p})
+			in.Partitions = append(in.Partitions, ident.TopicPartition{Topic: name, Partition: p})
 		}
 	}
 	submitToGroup(b, g.Group, in, func(out *group.Fetched) {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/group"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/broker/serving"
 	"github.com/kalda/kalda/internal/kafka/wire"
@@ -32,7 +33,7 @@ func (b *Broker) serveOffsetDelete(r *wire.Request, req *kmsg.OffsetDeleteReques
 				out.ErrorCode = int16(code)
 				continue
 			}
-			in.Partitions = append(in.Partitions, group.TopicPartition{Topic: t.Topic, Partition: p.Partition})
+			in.Partitions = append(in.Partitions, ident.TopicPartition{Topic: t.Topic, Partition: p.Partition})
 			codeFields = append(codeFields, &out.ErrorCode)
 		}
 	}

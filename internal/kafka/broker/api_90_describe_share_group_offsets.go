@@ -7,10 +7,10 @@ import (
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/share"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/broker/serving"
-	"github.com/kalda/kalda/internal/kafka/broker/sharepartition"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
@@ -90,12 +90,12 @@ func addShareOffsetsTopic(
 // As in Apache Kafka, a partition whose state cannot be read gets no error, and keeps -1 for both.
 func (b *Broker) fillShareOffsets(g *kmsg.DescribeShareGroupOffsetsResponseGroup, done func()) {
 	var results []*kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition
-	var known []sharepartition.ID
+	var known []ident.TopicIDPartition
 	for _, t := range g.Topics {
 		for j, p := range t.Partitions {
 			if t.TopicID != noTopicID {
 				results = append(results, &t.Partitions[j])
-				known = append(known, sharepartition.ID{Topic: t.TopicID, Partition: p.Partition})
+				known = append(known, ident.TopicIDPartition{TopicID: t.TopicID, Partition: p.Partition})
 			}
 		}
 	}
@@ -107,7 +107,7 @@ func (b *Broker) fillShareOffsets(g *kmsg.DescribeShareGroupOffsetsResponseGroup
 				p.StartOffset, p.LeaderEpoch = out.State.StartOffset, out.State.LeaderEpoch
 			}
 		}
-		b.state.SharePartitions.HighWatermarks(known, func(ends map[sharepartition.ID]int64) {
+		b.state.SharePartitions.HighWatermarks(known, func(ends map[ident.TopicIDPartition]int64) {
 			for i, out := range outs {
 				start, completedCount := out.State.StartOffset, out.State.DeliveryComplete
 				if end, ok := ends[known[i]]; ok && out.Code == kerr.None && start != -1 && completedCount >= 0 {

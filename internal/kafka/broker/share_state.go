@@ -9,6 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/share"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/broker/serving"
 	"github.com/kalda/kalda/internal/kafka/broker/sharepartition"
@@ -96,7 +97,7 @@ func (b *Broker) initializeShareState(
 		return
 	}
 	parts := convertAll(inits,
-		func(p *group.ShareStateInit) sharepartition.ID { return sharePartitionID(&p.Partition) })
+		func(p *group.ShareStateInit) ident.TopicIDPartition { return sharePartitionID(&p.Partition) })
 	request := func(i int, key share.Key) share.Input {
 		return &share.Initialize{Key: key, StateEpoch: inits[i].StateEpoch, Start: inits[i].StartOffset}
 	}
@@ -109,7 +110,7 @@ func (b *Broker) initializeShareState(
 				continue
 			}
 			in.Failed = append(in.Failed, inits[i].Partition)
-			b.log.Warn("cannot initialize the state of a share partition", "group", groupID, "topic", parts[i].Topic,
+			b.log.Warn("cannot initialize the state of a share partition", "group", groupID, "topic", parts[i].TopicID,
 				"partition", parts[i].Partition, "error", outs[i].Code, "message", outs[i].Message)
 		}
 		submitToGroup(b, groupID, in, func(out *group.Status) {
@@ -126,7 +127,7 @@ func (b *Broker) initializeShareState(
 // restoreLostShareState initializes those partitions for which the share coordinators have no state.
 func (b *Broker) restoreLostShareState(groupID string, inits []group.ShareStateInit) {
 	parts := convertAll(inits,
-		func(p *group.ShareStateInit) sharepartition.ID { return sharePartitionID(&p.Partition) })
+		func(p *group.ShareStateInit) ident.TopicIDPartition { return sharePartitionID(&p.Partition) })
 	request := func(_ int, key share.Key) share.Input { return &share.ReadSummary{Key: key} }
 	b.sharePersister.SubmitAll(groupID, parts, request, func(outs []share.Answer) {
 		absent := map[group.Partition]group.ShareStateInit{}
@@ -164,9 +165,9 @@ func (b *Broker) deleteShareState(
 	request := func(_ int, key share.Key) share.Input { return &share.Delete{Key: key} }
 	b.sharePersister.SubmitAll(groupID, parts, request, func(outs []share.Answer) {
 		for i := range outs {
-			if _, known := failed[parts[i].Topic]; !known && outs[i].Code != kerr.None {
-				failed[parts[i].Topic] = outs[i]
-				b.log.Warn("cannot delete the state of a share partition", "group", groupID, "topic", parts[i].Topic,
+			if _, known := failed[parts[i].TopicID]; !known && outs[i].Code != kerr.None {
+				failed[parts[i].TopicID] = outs[i]
+				b.log.Warn("cannot delete the state of a share partition", "group", groupID, "topic", parts[i].TopicID,
 					"partition", parts[i].Partition, "error", outs[i].Code, "message", outs[i].Message)
 			}
 		}
@@ -174,6 +175,6 @@ func (b *Broker) deleteShareState(
 	})
 }
 
-func sharePartitionID(p *group.Partition) sharepartition.ID {
-	return sharepartition.ID{Topic: p.Topic(), Partition: p.Number()}
+func sharePartitionID(p *group.Partition) ident.TopicIDPartition {
+	return ident.TopicIDPartition{TopicID: p.Topic(), Partition: p.Number()}
 }

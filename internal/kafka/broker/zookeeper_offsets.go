@@ -8,6 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/group"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/broker/serving"
@@ -22,7 +23,7 @@ type ConsumerZnodes interface {
 	// StoreOffsets returns a code for each offset.
 	StoreOffsets(groupID string, offsets []group.CommitOffset) []kerr.Code
 	// LoadOffsets returns a result for each partition.
-	LoadOffsets(groupID string, partitions []group.TopicPartition) []group.FetchedOffset
+	LoadOffsets(groupID string, partitions []ident.TopicPartition) []group.FetchedOffset
 }
 
 // isZnodeName reports whether a group id is a single znode name. An id such as "a/b" is not: its znodes would
@@ -62,7 +63,7 @@ func (b *Broker) fetchFromZnodes(
 	if denied == kerr.None && !isZnodeName(req.Group) {
 		denied = kerr.InvalidGroupID
 	}
-	var partitions []group.TopicPartition
+	var partitions []ident.TopicPartition
 	var pending []*kmsg.OffsetFetchResponseTopicPartition
 	for _, t := range req.Topics {
 		lookup := serving.TopicLookup{Code: denied}
@@ -73,7 +74,7 @@ func (b *Broker) fetchFromZnodes(
 		for i, p := range t.Partitions {
 			out[i] = kmsg.OffsetFetchResponseTopicPartition(resultWithoutOffset(p, lookup.CheckPartition(p)))
 			if out[i].ErrorCode == 0 {
-				partitions = append(partitions, group.TopicPartition{Topic: t.Topic, Partition: p})
+				partitions = append(partitions, ident.TopicPartition{Topic: t.Topic, Partition: p})
 				pending = append(pending, &out[i])
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/quorum"
 )
 
@@ -15,11 +16,6 @@ import (
 //
 // The metadata does not show whether a move began with a leader, so only the active controller knows of the
 // request. After a failover the partition waits for the election that the tools name.
-
-type partitionID struct {
-	topic meta.UUID
-	index int32
-}
 
 // givenUp is a reassignment that has given up all replicas of a partition without a leader.
 type givenUp struct {
@@ -37,9 +33,10 @@ func (c *Controller) noteGivenUp(before *meta.Image, reassigned []meta.Reassignm
 			continue
 		}
 		if l.givenUp == nil {
-			l.givenUp = map[partitionID]givenUp{}
+			l.givenUp = map[ident.TopicIDPartition]givenUp{}
 		}
-		l.givenUp[partitionID{t.ID, in.Partition}] = givenUp{next.LeaderEpoch, electAt}
+		id := ident.TopicIDPartition{TopicID: t.ID, Partition: in.Partition}
+		l.givenUp[id] = givenUp{next.LeaderEpoch, electAt}
 		l.nextOfflineCheck = time.Time{}
 	}
 }
@@ -47,15 +44,15 @@ func (c *Controller) noteGivenUp(before *meta.Image, reassigned []meta.Reassignm
 // electGivenUp holds those elections that are due, and returns when the next is, or limit if that is earlier.
 func (c *Controller) electGivenUp(now, limit time.Time, w quorum.Writer) time.Time {
 	l := c.active
-	maps.DeleteFunc(l.givenUp, func(id partitionID, g givenUp) bool {
-		p := l.pending.TopicByID(id.topic).Partition(id.index)
+	maps.DeleteFunc(l.givenUp, func(id ident.TopicIDPartition, g givenUp) bool {
+		p := l.pending.TopicByID(id.TopicID).Partition(id.Partition)
 		return p == nil || p.LeaderEpoch != g.leaderEpoch || !p.RemovesAllOriginals()
 	})
 	if len(l.givenUp) == 0 {
 		return limit
 	}
 	recs := c.Planner(w).ElectPartialCopies(func(t *meta.Topic, index int32) bool {
-		g, found := l.givenUp[partitionID{t.ID, index}]
+		g, found := l.givenUp[ident.TopicIDPartition{TopicID: t.ID, Partition: index}]
 		return found && !now.Before(g.electAt)
 	})
 	c.writeElections(w, recs)

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/quorum"
 )
 
@@ -22,7 +23,7 @@ type leadership struct {
 	lastTick time.Time
 	// unreachableAt is when each broker last reported that its peers cannot reach it.
 	unreachableAt map[meta.NodeID]time.Time
-	givenUp       map[partitionID]givenUp // see given_up.go
+	givenUp       map[ident.TopicIDPartition]givenUp // see given_up.go
 
 	nextTokenCheck    time.Time // When expired delegation tokens are next removed.
 	nextThrottleCheck time.Time // When a former balancer's throttles are next removed.

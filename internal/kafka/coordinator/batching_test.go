@@ -15,6 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/core/txn"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
 )
@@ -61,7 +62,7 @@ func commitManyRequest(id string, first, count int32) *group.Commit {
 	in := &group.Commit{Group: id, Generation: -1, Retention: -1}
 	for n := range count {
 		in.Offsets = append(in.Offsets,
-			group.CommitOffset{TopicPartition: group.TopicPartition{Topic: "t", Partition: first + n}, Offset: 1})
+			group.CommitOffset{TopicPartition: ident.TopicPartition{Topic: "t", Partition: first + n}, Offset: 1})
 	}
 	return in
 }

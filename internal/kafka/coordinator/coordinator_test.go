@@ -18,6 +18,7 @@ import (
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
@@ -153,7 +154,7 @@ func ask[T group.Output](t *testing.T, g *Groups, n int32, in group.Input) T {
 
 func commitRequest(id string, offset int64) *group.Commit {
 	return &group.Commit{Group: id, Generation: -1, Retention: -1, Offsets: []group.CommitOffset{
-		{TopicPartition: group.TopicPartition{Topic: "t"}, Offset: offset, LeaderEpoch: -1},
+		{TopicPartition: ident.TopicPartition{Topic: "t"}, Offset: offset, LeaderEpoch: -1},
 	}}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/format/znode"
 	"github.com/kalda/kalda/internal/tool/cli"
@@ -105,7 +106,7 @@ func (z zkAdmin) requestPreferredElection(
 	valid := slices.DeleteFunc(slices.Clone(wanted), unknown)
 	var list znode.PartitionList
 	for _, p := range valid {
-		list = append(list, znode.TopicPartition{Topic: p.topic, Partition: p.number})
+		list = append(list, ident.TopicPartition{Topic: p.topic, Partition: p.number})
 	}
 	err = z.CreateWithParents(ctx, znode.PreferredElectionPath, list.Encode())
 	if zkclient.CodeOf(err) == jute.NodeExists {

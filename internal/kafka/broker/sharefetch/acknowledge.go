@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/share"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/kafka/broker/serving"
@@ -63,7 +64,7 @@ func Acknowledge(b *serving.State, r *wire.Request, req *kmsg.ShareAcknowledgeRe
 				oneDone()
 				continue
 			}
-			id := sharepartition.ID{Topic: t.TopicID, Partition: p.Partition}
+			id := ident.TopicIDPartition{TopicID: t.TopicID, Partition: p.Partition}
 			b.SharePartitions.Acknowledge(m, id, acks, req.IsRenewAck, func(o sharepartition.Result) {
 				p.ErrorCode, p.ErrorMessage = int16(o.Code), nullable.NullIfEmpty(o.Message)
 				oneDone()

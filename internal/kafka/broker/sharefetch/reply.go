@@ -43,10 +43,10 @@ func (f *shareFetch) reply(r *wire.Request) {
 	var leaders []int32
 	for i := 0; i < len(parts); {
 		end := i
-		for end < len(parts) && parts[end].id.Topic == parts[i].id.Topic {
+		for end < len(parts) && parts[end].id.TopicID == parts[i].id.TopicID {
 			end++
 		}
-		o.B = append(o.B, parts[i].id.Topic[:]...)
+		o.B = append(o.B, parts[i].id.TopicID[:]...)
 		o.B = wirecodec.AppendLength(o.B, end-i, true)
 		for ; i < end; i++ {
 			f.appendPartition(o, parts[i], len(o.B) < copyLimit, &leaders)
@@ -70,7 +70,7 @@ func (f *shareFetch) traceResults(r *wire.Request, parts []*shareFetchPartition)
 			{Code: p.code}, {Code: p.ackResult.Code, Message: p.ackResult.Message},
 		} {
 			if refusal.Code != kerr.None {
-				refusal.Resource = f.b.PartitionName("", p.id.Topic, p.id.Partition)
+				refusal.Resource = f.b.PartitionName("", p.id.TopicID, p.id.Partition)
 				trace.Refused(refusal)
 			}
 		}
@@ -89,13 +89,13 @@ func (f *shareFetch) replyPartitions() []*shareFetchPartition {
 		}
 	}
 	slices.SortStableFunc(parts,
-		func(a, b *shareFetchPartition) int { return bytes.Compare(a.id.Topic[:], b.id.Topic[:]) })
+		func(a, b *shareFetchPartition) int { return bytes.Compare(a.id.TopicID[:], b.id.TopicID[:]) })
 	return parts
 }
 
 func countTopics(parts []*shareFetchPartition) (n int) {
 	for i, p := range parts {
-		if i == 0 || p.id.Topic != parts[i-1].id.Topic {
+		if i == 0 || p.id.TopicID != parts[i-1].id.TopicID {
 			n++
 		}
 	}
@@ -112,7 +112,7 @@ func (f *shareFetch) appendPartition(
 	b = wirecodec.AppendStringOrNull(b, p.ackResult.Message, true)
 	leader, epoch := int32(0), int32(0)
 	if p.code == kerr.NotLeaderOrFollower || p.ackResult.Code == kerr.NotLeaderOrFollower {
-		leader, epoch = f.b.LeaderOf("", p.id.Topic, p.id.Partition)
+		leader, epoch = f.b.LeaderOf("", p.id.TopicID, p.id.Partition)
 		*leaders = append(*leaders, leader)
 	}
 	b = kbin.AppendInt32(b, leader)
@@ -155,7 +155,7 @@ func (f *shareFetch) recordMetrics(arrived time.Time) {
 	topics := make(map[meta.UUID]int, 1)
 	var requested, withRecords int64
 	for _, p := range f.partitions {
-		flags := topics[p.id.Topic]
+		flags := topics[p.id.TopicID]
 		if p.wantsRecords {
 			flags |= fetched
 			requested++
@@ -172,7 +172,7 @@ func (f *shareFetch) recordMetrics(arrived time.Time) {
 		if len(p.acquired) > 0 {
 			withRecords++
 		}
-		topics[p.id.Topic] = flags
+		topics[p.id.TopicID] = flags
 	}
 	m := f.b.Metrics
 	for _, flags := range topics {

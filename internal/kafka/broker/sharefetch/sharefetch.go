@@ -13,6 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 	"github.com/kalda/kalda/internal/kafka/broker/serving"
@@ -50,7 +51,7 @@ type shareFetch struct {
 
 // shareFetchPartition is one partition of a shareFetch.
 type shareFetchPartition struct {
-	id           sharepartition.ID
+	id           ident.TopicIDPartition
 	hasAcks      bool // the request has acknowledgements for it
 	ackResult    sharepartition.Result
 	wantsRecords bool // records are to be fetched from it
@@ -135,18 +136,18 @@ func (f *shareFetch) beginSession(conn *wire.Conn) kerr.Code {
 	if q.IsRenewAck && limits != 0 || q.ShareAcquireMode < 0 || q.ShareAcquireMode > 1 {
 		return kerr.InvalidRequest
 	}
-	var requested, forgotten []sharepartition.ID
+	var requested, forgotten []ident.TopicIDPartition
 	hasAcks := false
 	for i := range q.Topics {
 		for j := range q.Topics[i].Partitions {
 			p := &q.Topics[i].Partitions[j]
-			requested = append(requested, sharepartition.ID{Topic: q.Topics[i].TopicID, Partition: p.Partition})
+			requested = append(requested, ident.TopicIDPartition{TopicID: q.Topics[i].TopicID, Partition: p.Partition})
 			hasAcks = hasAcks || len(p.AcknowledgementBatches) > 0
 		}
 	}
 	for _, t := range q.ForgottenTopicsData {
 		for _, n := range t.Partitions {
-			forgotten = append(forgotten, sharepartition.ID{Topic: t.TopicID, Partition: n})
+			forgotten = append(forgotten, ident.TopicIDPartition{TopicID: t.TopicID, Partition: n})
 		}
 	}
 	cache := f.b.SharePartitions
@@ -166,7 +167,7 @@ func (f *shareFetch) beginSession(conn *wire.Conn) kerr.Code {
 		for _, id := range cache.UpdateSession(f.session, requested, forgotten) {
 			p := &shareFetchPartition{id: id}
 			if !q.IsRenewAck {
-				p.code = f.b.AuthorizeTopicID(f.client, id.Topic)
+				p.code = f.b.AuthorizeTopicID(f.client, id.TopicID)
 				p.wantsRecords = p.code == kerr.None
 			}
 			f.partitions = append(f.partitions, p)
@@ -194,12 +195,12 @@ func authorizeShareMember(
 // ackEntryFinder returns a function that finds the entry of f.partitions that receives the result of a
 // partition's acknowledgements. The function adds an entry if the session does not fetch that partition. A
 // partition that the request names twice gets two entries, because the two results are set concurrently.
-func (f *shareFetch) ackEntryFinder() func(sharepartition.ID) *shareFetchPartition {
-	unclaimed := make(map[sharepartition.ID]*shareFetchPartition, len(f.partitions))
+func (f *shareFetch) ackEntryFinder() func(ident.TopicIDPartition) *shareFetchPartition {
+	unclaimed := make(map[ident.TopicIDPartition]*shareFetchPartition, len(f.partitions))
 	for _, p := range f.partitions {
 		unclaimed[p.id] = p
 	}
-	return func(id sharepartition.ID) *shareFetchPartition {
+	return func(id ident.TopicIDPartition) *shareFetchPartition {
 		p := unclaimed[id]
 		delete(unclaimed, id)
 		if p == nil {
@@ -214,7 +215,7 @@ func (f *shareFetch) ackEntryFinder() func(sharepartition.ID) *shareFetchPartiti
 // the connection is woken once they are.
 func (f *shareFetch) acknowledge() bool {
 	conn := f.parked.Conn
-	var entryFor func(sharepartition.ID) *shareFetchPartition
+	var entryFor func(ident.TopicIDPartition) *shareFetchPartition
 	f.pendingAcks.Store(1) // This extra count prevents a wake-up before all are submitted.
 	for i := range f.req.Topics {
 		t := &f.req.Topics[i]
@@ -226,7 +227,7 @@ func (f *shareFetch) acknowledge() bool {
 			if entryFor == nil {
 				entryFor = f.ackEntryFinder()
 			}
-			p := entryFor(sharepartition.ID{Topic: t.TopicID, Partition: t.Partitions[j].Partition})
+			p := entryFor(ident.TopicIDPartition{TopicID: t.TopicID, Partition: t.Partitions[j].Partition})
 			p.hasAcks = true
 			f.pendingAcks.Add(1)
 			done := func(o sharepartition.Result) {
@@ -235,7 +236,7 @@ func (f *shareFetch) acknowledge() bool {
 					conn.Wake()
 				}
 			}
-			if code := f.b.AuthorizeTopicID(f.client, p.id.Topic); code != kerr.None {
+			if code := f.b.AuthorizeTopicID(f.client, p.id.TopicID); code != kerr.None {
 				done(sharepartition.Result{Code: code})
 				continue
 			}

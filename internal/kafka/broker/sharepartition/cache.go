@@ -12,6 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/share"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/coordinator/interbroker"
 	"github.com/kalda/kalda/internal/kafka/partition"
@@ -35,12 +36,6 @@ type Config struct {
 	Forward func(req kmsg.Request, reply func(kmsg.Response))
 }
 
-// ID names a partition.
-type ID struct {
-	Topic     meta.UUID
-	Partition int32
-}
-
 // Cache holds the share sessions and share partitions of this broker. Lock order: Cache.mu, then
 // Partition.mu.
 type Cache struct {
@@ -60,7 +55,7 @@ type Cache struct {
 // administrator may reset their state at the coordinator while the group is empty.
 type shareGroup struct {
 	sessions   int
-	partitions map[ID]*Partition
+	partitions map[ident.TopicIDPartition]*Partition
 	config     config.ShareConfig
 	image      *meta.Image // the image from which config was computed
 }
@@ -112,7 +107,7 @@ func (c *Cache) await(start func(done func(kerr.Code))) kerr.Code {
 
 // Partition returns a group's view of a partition, and starts loading it on first use. If the group has no
 // session left, it returns nil, even if the code is None.
-func (c *Cache) Partition(group string, id ID) (*Partition, kerr.Code) {
+func (c *Cache) Partition(group string, id ident.TopicIDPartition) (*Partition, kerr.Code) {
 	log, code := c.led(id)
 	c.mu.Lock()
 	g := c.groups[group]
@@ -142,8 +137,8 @@ func (c *Cache) Partition(group string, id ID) (*Partition, kerr.Code) {
 }
 
 // led returns the replica of a partition if this broker leads it.
-func (c *Cache) led(id ID) (*partition.Partition, kerr.Code) {
-	switch p := c.cfg.Hosted(id.Topic, id.Partition); {
+func (c *Cache) led(id ident.TopicIDPartition) (*partition.Partition, kerr.Code) {
+	switch p := c.cfg.Hosted(id.TopicID, id.Partition); {
 	case p == nil:
 		return nil, cmp.Or(checkExists(c.cfg.Image(), id), kerr.NotLeaderOrFollower)
 	case p.Offline():
@@ -155,8 +150,8 @@ func (c *Cache) led(id ID) (*partition.Partition, kerr.Code) {
 	}
 }
 
-func checkExists(img *meta.Image, id ID) kerr.Code {
-	switch t := img.TopicByID(id.Topic); {
+func checkExists(img *meta.Image, id ident.TopicIDPartition) kerr.Code {
+	switch t := img.TopicByID(id.TopicID); {
 	case t == nil:
 		return kerr.UnknownTopicID
 	case t.Partition(id.Partition) == nil:
@@ -167,7 +162,9 @@ func checkExists(img *meta.Image, id ID) kerr.Code {
 
 // Acknowledge applies a member's acknowledgements for one partition. It calls done once, on any goroutine,
 // when they are stored or refused. done must not block.
-func (c *Cache) Acknowledge(m Member, id ID, acks []share.Ack, mayRenew bool, done func(Result)) {
+func (c *Cache) Acknowledge(
+	m Member, id ident.TopicIDPartition, acks []share.Ack, mayRenew bool, done func(Result),
+) {
 	if _, code := c.led(id); code != kerr.None {
 		done(Result{Code: code})
 		return
@@ -208,14 +205,16 @@ func (c *Cache) RemoveTopics(topics []*partition.Topic) {
 	c.mu.Lock()
 	for _, g := range c.groups {
 		for id, p := range g.partitions {
-			if deleted[id.Topic] {
+			if deleted[id.TopicID] {
 				delete(g.partitions, id)
 				dropped = append(dropped, p)
 			}
 		}
 	}
 	for _, s := range c.sessions {
-		maps.DeleteFunc(s.known, func(id ID, fetched bool) bool { return deleted[id.Topic] && !fetched })
+		maps.DeleteFunc(s.known, func(id ident.TopicIDPartition, fetched bool) bool {
+			return deleted[id.TopicID] && !fetched
+		})
 	}
 	c.mu.Unlock()
 	for _, p := range dropped {

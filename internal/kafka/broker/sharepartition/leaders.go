@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/coordinator/interbroker"
 	"github.com/kalda/kalda/internal/kafka/partition"
@@ -32,7 +33,7 @@ func sendEach(call interbroker.Call, requests []leaderRequest) []leaderRequest {
 
 // produce appends a batch with acks=all, wherever the partition is led.
 func (c *Cache) produce(t *meta.Topic, n int32, records []byte, done func(kerr.Code)) {
-	if p, code := c.led(ID{t.ID, n}); code == kerr.None {
+	if p, code := c.led(ident.TopicIDPartition{TopicID: t.ID, Partition: n}); code == kerr.None {
 		var notifications partition.Notifications
 		options := partition.AppendOptions{AcksAll: true, NowMs: c.cfg.Now().UnixMilli()}
 		a := p.AppendClient(bytes.Clone(records), options, &notifications) // A retry needs it unstamped.
@@ -59,12 +60,12 @@ func (c *Cache) produce(t *meta.Topic, n int32, records []byte, done func(kerr.C
 
 // HighWatermarks asks the leaders of partitions for their high watermarks, from which a group's lag follows.
 // done is called once, on any goroutine. A partition whose leader does not answer is left out.
-func (c *Cache) HighWatermarks(ids []ID, done func(map[ID]int64)) {
+func (c *Cache) HighWatermarks(ids []ident.TopicIDPartition, done func(map[ident.TopicIDPartition]int64)) {
 	img := c.cfg.Image()
-	offsets := map[ID]int64{}
+	offsets := map[ident.TopicIDPartition]int64{}
 	remote := map[meta.NodeID]map[string][]int32{}
 	for _, id := range ids {
-		t := img.TopicByID(id.Topic)
+		t := img.TopicByID(id.TopicID)
 		if p, code := c.led(id); code == kerr.None {
 			offsets[id] = int64(p.HW())
 		} else if state := t.Partition(id.Partition); state != nil {
@@ -109,12 +110,12 @@ func latestOffsetsRequest(topics map[string][]int32) *kmsg.ListOffsetsRequest {
 	return req
 }
 
-func readOffsets(img *meta.Image, resp *kmsg.ListOffsetsResponse, into map[ID]int64) {
+func readOffsets(img *meta.Image, resp *kmsg.ListOffsetsResponse, into map[ident.TopicIDPartition]int64) {
 	for _, t := range resp.Topics {
 		topic := img.Topic(t.Topic)
 		for _, p := range t.Partitions {
 			if topic != nil && p.ErrorCode == 0 {
-				into[ID{topic.ID, p.Partition}] = p.Offset
+				into[ident.TopicIDPartition{TopicID: topic.ID, Partition: p.Partition}] = p.Offset
 			}
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/share"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/coordinator/interbroker"
 )
@@ -93,7 +94,8 @@ func (p *Persister) Submit(key share.Key, in share.Input, done func(*share.Answe
 // SubmitAll submits request(i, key) for each of a group's partitions. It calls done once, on any goroutine,
 // with the answers in the order of ids.
 func (p *Persister) SubmitAll(
-	group string, ids []ID, request func(i int, key share.Key) share.Input, done func([]share.Answer),
+	group string, ids []ident.TopicIDPartition, request func(i int, key share.Key) share.Input,
+	done func([]share.Answer),
 ) {
 	if len(ids) == 0 {
 		done(nil)
@@ -103,7 +105,7 @@ func (p *Persister) SubmitAll(
 	var pending atomic.Int32
 	pending.Store(int32(len(ids)))
 	for i, id := range ids {
-		key := share.Key{Group: group, TopicID: id.Topic, Partition: id.Partition}
+		key := share.Key{Group: group, TopicID: id.TopicID, Partition: id.Partition}
 		p.Submit(key, request(i, key), func(a *share.Answer) {
 			answers[i] = *a
 			if pending.Add(-1) == 0 {
@@ -185,7 +187,8 @@ func (p *Persister) isTransient(key share.Key, code kerr.Code) bool {
 	case kerr.NotCoordinator, kerr.CoordinatorLoadInProgress, kerr.CoordinatorNotAvailable:
 		return true
 	case kerr.UnknownTopicOrPartition: // The coordinator's metadata may lag behind ours.
-		return checkExists(p.cfg.Image(), ID{key.TopicID, key.Partition}) == kerr.None
+		id := ident.TopicIDPartition{TopicID: key.TopicID, Partition: key.Partition}
+		return checkExists(p.cfg.Image(), id) == kerr.None
 	}
 	return false
 }

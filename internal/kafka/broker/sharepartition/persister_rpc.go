@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/share"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/format/tags"
@@ -19,7 +20,7 @@ import (
 type stateBatch struct {
 	group   string
 	byTopic map[meta.UUID][]share.Input
-	answers map[ID]*share.Answer
+	answers map[ident.TopicIDPartition]*share.Answer
 }
 
 // stateRPC returns the API that carries in and the method that encodes it.
@@ -44,7 +45,7 @@ func stateRPC(in share.Input) (kmsg.Key, func(*stateBatch) kmsg.Request) {
 func sendStateRequests(call interbroker.Call, requests []stateRequest) (deferred []stateRequest) {
 	b := &stateBatch{
 		group:   requests[0].key.Group,
-		byTopic: map[meta.UUID][]share.Input{}, answers: map[ID]*share.Answer{},
+		byTopic: map[meta.UUID][]share.Input{}, answers: map[ident.TopicIDPartition]*share.Answer{},
 	}
 	api, encode := stateRPC(requests[0].in)
 	seen := map[share.Key]bool{}
@@ -61,13 +62,14 @@ func sendStateRequests(call interbroker.Call, requests []stateRequest) (deferred
 		b.decode(resp)
 	}
 	for _, r := range sent {
-		r.done(cmp.Or(b.answers[ID{r.key.TopicID, r.key.Partition}], r.in.Reject(kerr.CoordinatorNotAvailable)))
+		id := ident.TopicIDPartition{TopicID: r.key.TopicID, Partition: r.key.Partition}
+		r.done(cmp.Or(b.answers[id], r.in.Reject(kerr.CoordinatorNotAvailable)))
 	}
 	return deferred
 }
 
 // answer records a partition's outcome and returns its state for the caller to fill in.
-func (b *stateBatch) answer(id ID, code int16, message *string) *record.ShareState {
+func (b *stateBatch) answer(id ident.TopicIDPartition, code int16, message *string) *record.ShareState {
 	a := &share.Answer{Code: kerr.Code(code)}
 	if code != 0 && message != nil {
 		a.Message = *message
@@ -170,13 +172,14 @@ func (b *stateBatch) decode(resp kmsg.Response) {
 	case *kmsg.InitializeShareGroupStateResponse:
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				b.answer(ID{t.TopicID, p.Partition}, p.ErrorCode, p.ErrorMessage)
+				b.answer(ident.TopicIDPartition{TopicID: t.TopicID, Partition: p.Partition}, p.ErrorCode, p.ErrorMessage)
 			}
 		}
 	case *kmsg.ReadShareGroupStateResponse:
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				state := b.answer(ID{t.TopicID, p.Partition}, p.ErrorCode, p.ErrorMessage)
+				id := ident.TopicIDPartition{TopicID: t.TopicID, Partition: p.Partition}
+				state := b.answer(id, p.ErrorCode, p.ErrorMessage)
 				state.StateEpoch, state.StartOffset = p.StateEpoch, p.StartOffset
 				for _, s := range p.StateBatches {
 					state.Batches = append(state.Batches, record.ShareBatch{
@@ -188,19 +191,20 @@ func (b *stateBatch) decode(resp kmsg.Response) {
 	case *kmsg.WriteShareGroupStateResponse:
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				b.answer(ID{t.TopicID, p.Partition}, p.ErrorCode, p.ErrorMessage)
+				b.answer(ident.TopicIDPartition{TopicID: t.TopicID, Partition: p.Partition}, p.ErrorCode, p.ErrorMessage)
 			}
 		}
 	case *kmsg.DeleteShareGroupStateResponse:
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				b.answer(ID{t.TopicID, p.Partition}, p.ErrorCode, p.ErrorMessage)
+				b.answer(ident.TopicIDPartition{TopicID: t.TopicID, Partition: p.Partition}, p.ErrorCode, p.ErrorMessage)
 			}
 		}
 	case *kmsg.ReadShareGroupStateSummaryResponse:
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				state := b.answer(ID{t.TopicID, p.Partition}, p.ErrorCode, p.ErrorMessage)
+				id := ident.TopicIDPartition{TopicID: t.TopicID, Partition: p.Partition}
+				state := b.answer(id, p.ErrorCode, p.ErrorMessage)
 				state.StateEpoch, state.LeaderEpoch = p.StateEpoch, p.LeaderEpoch
 				state.StartOffset, state.DeliveryComplete = p.StartOffset, p.DeliveryCompleteCount
 			}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/share"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
@@ -26,15 +27,18 @@ type Session struct {
 	Member
 	conn    *wire.Conn // the session ends with it
 	epoch   int32      // of the next request
-	fetched []ID
-	known   map[ID]bool // false: no longer fetched, but the member may still hold records of it
-	ended   atomic.Bool // the member's records were released
+	fetched []ident.TopicIDPartition
+	// known is false for a partition that is no longer fetched, but of which the member may still hold records.
+	known map[ident.TopicIDPartition]bool
+	ended atomic.Bool // the member's records were released
 
 	openedAt time.Time
 }
 
 // OpenSession starts a session, which replaces the member's previous one.
-func (c *Cache) OpenSession(conn *wire.Conn, m Member, partitions []ID) (*Session, kerr.Code) {
+func (c *Cache) OpenSession(
+	conn *wire.Conn, m Member, partitions []ident.TopicIDPartition,
+) (*Session, kerr.Code) {
 	conn.OnClose(func() { c.onDisconnect(conn) })
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -42,14 +46,16 @@ func (c *Cache) OpenSession(conn *wire.Conn, m Member, partitions []ID) (*Sessio
 	if old == nil && len(c.sessions) >= c.cfg.MaxSessions {
 		return nil, kerr.ShareSessionLimitReached
 	}
-	s := &Session{Member: m, conn: conn, epoch: 1, known: map[ID]bool{}, openedAt: time.Now()}
+	s := &Session{
+		Member: m, conn: conn, epoch: 1, known: map[ident.TopicIDPartition]bool{}, openedAt: time.Now(),
+	}
 	if old != nil {
 		for id := range old.known {
 			c.forget(s, id)
 		}
 	} else {
 		if c.groups[m.Group] == nil {
-			c.groups[m.Group] = &shareGroup{partitions: map[ID]*Partition{}}
+			c.groups[m.Group] = &shareGroup{partitions: map[ident.TopicIDPartition]*Partition{}}
 		}
 		c.groups[m.Group].sessions++
 	}
@@ -59,7 +65,7 @@ func (c *Cache) OpenSession(conn *wire.Conn, m Member, partitions []ID) (*Sessio
 	return s, kerr.None
 }
 
-func (s *Session) add(partitions []ID) {
+func (s *Session) add(partitions []ident.TopicIDPartition) {
 	for _, id := range partitions {
 		if !s.known[id] {
 			s.known[id] = true
@@ -70,7 +76,7 @@ func (s *Session) add(partitions []ID) {
 
 // forget stops fetching a partition. Clients may name any partition, so to bound s.known, only a loaded
 // partition stays in it. The caller holds mu.
-func (c *Cache) forget(s *Session, id ID) {
+func (c *Cache) forget(s *Session, id ident.TopicIDPartition) {
 	if g := c.groups[s.Group]; g != nil && g.partitions[id] != nil {
 		s.known[id] = false
 	} else {
@@ -98,7 +104,7 @@ func (c *Cache) ContinueSession(m Member, epoch int32) (*Session, kerr.Code) {
 }
 
 // UpdateSession adds and forgets partitions and returns those to fetch, in the order of their turns.
-func (c *Cache) UpdateSession(s *Session, add, forget []ID) []ID {
+func (c *Cache) UpdateSession(s *Session, add, forget []ident.TopicIDPartition) []ident.TopicIDPartition {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s.add(add)
@@ -107,14 +113,14 @@ func (c *Cache) UpdateSession(s *Session, add, forget []ID) []ID {
 			c.forget(s, id)
 		}
 	}
-	s.fetched = slices.DeleteFunc(s.fetched, func(id ID) bool { return !s.known[id] })
+	s.fetched = slices.DeleteFunc(s.fetched, func(id ident.TopicIDPartition) bool { return !s.known[id] })
 	return slices.Clone(s.fetched)
 }
 
 // EndTurn moves a partition to the end of a session's order. A fetch calls it for the first partition in
 // which it found records, the only one that could use the request's whole limits. A partition with a backlog
 // thus advances with every fetch until it is first, whatever other requests the member sends in between.
-func (c *Cache) EndTurn(s *Session, id ID) {
+func (c *Cache) EndTurn(s *Session, id ident.TopicIDPartition) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if i := slices.Index(s.fetched, id); i >= 0 {

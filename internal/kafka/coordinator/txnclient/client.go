@@ -11,6 +11,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/txn"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/kafka/coordinator/interbroker"
@@ -69,16 +70,11 @@ func statePartition(img *meta.Image, id string) *meta.Partition {
 	return t.Partitions[record.Coordinator(id, int32(len(t.Partitions)))]
 }
 
-type topicPartition struct {
-	topic     string
-	partition int32
-}
-
 // results holds the codes of a response. A partition that was not answered counts as a network failure.
-type results map[topicPartition]kerr.Code
+type results map[ident.TopicPartition]kerr.Code
 
 func (r results) code(topic string, partition int32) kerr.Code {
-	if code, ok := r[topicPartition{topic, partition}]; ok {
+	if code, ok := r[ident.TopicPartition{Topic: topic, Partition: partition}]; ok {
 		return code
 	}
 	return kerr.NetworkException

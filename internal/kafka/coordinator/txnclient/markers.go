@@ -11,6 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/txn"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/kafka/coordinator/interbroker"
@@ -268,7 +269,7 @@ func (item markerItem) encode() kmsg.WriteTxnMarkersRequestMarker {
 func (r results) readMarkers(topics []kmsg.WriteTxnMarkersResponseMarkerTopic) {
 	for _, t := range topics {
 		for _, p := range t.Partitions {
-			r[topicPartition{t.Topic, p.Partition}] = kerr.Code(p.ErrorCode)
+			r[ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = kerr.Code(p.ErrorCode)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/txn"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/coordinator/interbroker"
 	"github.com/kalda/kalda/internal/peer"
@@ -128,7 +129,7 @@ func (item verifyItem) encode() kmsg.AddPartitionsToTxnRequestTransaction {
 func (r results) readVerifications(topics []kmsg.AddPartitionsToTxnResponseTransactionTopic) {
 	for _, t := range topics {
 		for _, p := range t.Partitions {
-			r[topicPartition{t.Topic, p.Partition}] = kerr.Code(p.ErrorCode)
+			r[ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = kerr.Code(p.ErrorCode)
 		}
 	}
 }

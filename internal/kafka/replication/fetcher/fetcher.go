@@ -17,9 +17,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/clock"
-	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/obs"
@@ -41,29 +41,19 @@ const (
 	persistentFailures = 10
 )
 
-type partitionKey struct {
-	topic  meta.UUID
-	number int32
-}
-
 // firstFetchByID is the first version of Fetch that identifies topics by id instead of by name.
 const firstFetchByID = 13
 
-type partitionName struct {
-	topic  string
-	number int32
-}
-
-// hash spreads partitions over fetchers. The numbers that one broker leads have a regular stride, so the
+// hashOf spreads partitions over fetchers. The numbers that one broker leads have a regular stride, so the
 // number itself would not do.
-func (k partitionKey) hash() int {
-	return int((binary.BigEndian.Uint32(k.topic[12:]) + uint32(k.number)) * 2654435761 >> 16)
+func hashOf(k ident.TopicIDPartition) int {
+	return int((binary.BigEndian.Uint32(k.TopicID[12:]) + uint32(k.Partition)) * 2654435761 >> 16)
 }
 
 // follower is one partition in one leader epoch. Apart from the atomics, its fetcher's goroutine owns it.
 type follower struct {
 	p           *partition.Partition
-	key         partitionKey
+	key         ident.TopicIDPartition
 	fetcher     *fetcher
 	leaderEpoch int32
 
@@ -100,14 +90,14 @@ type fetcher struct {
 	link     linkState
 
 	mu        sync.Mutex
-	updates   map[partitionKey]*follower // nil removes the partition
-	interrupt context.CancelFunc         // of the long poll or pause in progress
+	updates   map[ident.TopicIDPartition]*follower // nil removes the partition
+	interrupt context.CancelFunc                   // of the long poll or pause in progress
 
-	followers   map[partitionKey]*follower
-	byName      map[partitionName]*follower // for leaders older than Kafka 3.1
-	changed     []*follower                 // to be looked at for the next request
-	paused      map[*follower]time.Time     // until when
-	resumeAt    time.Time                   // the earliest of those
+	followers   map[ident.TopicIDPartition]*follower
+	byName      map[ident.TopicPartition]*follower // for leaders older than Kafka 3.1
+	changed     []*follower                        // to be looked at for the next request
+	paused      map[*follower]time.Time            // until when
+	resumeAt    time.Time                          // the earliest of those
 	settledAt   time.Time
 	session     session
 	window      replica.FetchWindow
@@ -125,8 +115,8 @@ func newFetcher(pool *Pool, id fetcherID) *fetcher {
 	cfg := &pool.cfg
 	f := &fetcher{
 		pool: pool, cfg: cfg, id: id, log: obs.RateLimited(cfg.Log.With("leader", id.leader)),
-		followers: map[partitionKey]*follower{}, paused: map[*follower]time.Time{},
-		byName: map[partitionName]*follower{}, writeback: make(chan struct{}, 1),
+		followers: map[ident.TopicIDPartition]*follower{}, paused: map[*follower]time.Time{},
+		byName: map[ident.TopicPartition]*follower{}, writeback: make(chan struct{}, 1),
 		replacement: make(chan *peer.Client), window: replica.FetchWindow{Syncs: id.synced},
 	}
 	f.ctx, f.stop = context.WithCancel(context.Background())
@@ -146,11 +136,11 @@ func newClient(cfg *Config, id fetcherID) *peer.Client {
 
 // assign adds, replaces or, if fo is nil, removes a partition. It does not wait for the fetcher: the
 // partition itself refuses responses of an earlier leader epoch.
-func (f *fetcher) assign(key partitionKey, fo *follower) {
+func (f *fetcher) assign(key ident.TopicIDPartition, fo *follower) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.updates == nil {
-		f.updates = map[partitionKey]*follower{}
+		f.updates = map[ident.TopicIDPartition]*follower{}
 	}
 	f.updates[key] = fo
 	if fo != nil && f.interrupt != nil {
@@ -340,7 +330,7 @@ func (f *fetcher) partitionBytes(fo *follower) int32 {
 // session fills its response from the front.
 func groupByTopic(followers []*follower) {
 	salt := rand.Uint64()
-	rank := func(fo *follower) uint64 { return binary.BigEndian.Uint64(fo.key.topic[8:]) ^ salt }
+	rank := func(fo *follower) uint64 { return binary.BigEndian.Uint64(fo.key.TopicID[8:]) ^ salt }
 	slices.SortFunc(followers, func(a, b *follower) int { return cmp.Compare(rank(a), rank(b)) })
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/memory"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/kafka/replication/throttle"
 	"github.com/kalda/kalda/internal/obs"
@@ -129,8 +130,8 @@ func (pool *Pool) assign(p *partition.Partition) {
 	if pool.closed {
 		return
 	}
-	role, key := p.Role(), partitionKey{p.ID(), p.Number()}
-	id := fetcherID{leader: role.Leader, index: key.hash() % pool.perLeader, synced: p.Config().SyncEveryAppend}
+	role, key := p.Role(), ident.TopicIDPartition{TopicID: p.ID(), Partition: p.Number()}
+	id := fetcherID{leader: role.Leader, index: hashOf(key) % pool.perLeader, synced: p.Config().SyncEveryAppend}
 	old := pool.followers[p]
 	if old != nil && role.Following && role.InISR(pool.cfg.NodeID) {
 		old.endRefill()

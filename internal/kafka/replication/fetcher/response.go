@@ -10,6 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/kafka/partition"
@@ -89,14 +90,14 @@ func (f *fetcher) applyAnswer(
 
 func (f *fetcher) followerOf(t *kmsg.FetchResponseTopic, number int32) *follower {
 	if f.response.Version >= firstFetchByID {
-		return f.followers[partitionKey{t.TopicID, number}]
+		return f.followers[ident.TopicIDPartition{TopicID: t.TopicID, Partition: number}]
 	}
 	if len(f.byName) == 0 {
 		for _, fo := range f.followers {
-			f.byName[partitionName{fo.p.Topic(), fo.key.number}] = fo
+			f.byName[ident.TopicPartition{Topic: fo.p.Topic(), Partition: fo.key.Partition}] = fo
 		}
 	}
-	return f.byName[partitionName{t.Topic, number}]
+	return f.byName[ident.TopicPartition{Topic: t.Topic, Partition: number}]
 }
 
 func (f *fetcher) applyPartition(

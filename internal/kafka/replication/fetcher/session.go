@@ -45,7 +45,7 @@ func (s *session) put(fo *follower, pos partition.Position, maxBytes int32, mayC
 		maxBytes = 1 // The records are discarded.
 	}
 	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.CurrentLeaderEpoch, p.PartitionMaxBytes = fo.key.number, fo.leaderEpoch, maxBytes
+	p.Partition, p.CurrentLeaderEpoch, p.PartitionMaxBytes = fo.key.Partition, fo.leaderEpoch, maxBytes
 	p.FetchOffset, p.LogStartOffset, p.LastFetchedEpoch = int64(pos.LogEnd), int64(pos.LogStart),
 		int32(pos.LastEpoch)
 	if continues {
@@ -58,8 +58,8 @@ func (s *session) put(fo *follower, pos partition.Position, maxBytes int32, mayC
 		p.UnknownTags.Set(tags.NoSpace, nil)
 	}
 	partition.TagExpiredLocally(&p.UnknownTags, expired)
-	if n := len(s.req.Topics); n == 0 || s.req.Topics[n-1].TopicID != fo.key.topic {
-		s.req.Topics = append(s.req.Topics, kmsg.FetchRequestTopic{Topic: fo.p.Topic(), TopicID: fo.key.topic})
+	if n := len(s.req.Topics); n == 0 || s.req.Topics[n-1].TopicID != fo.key.TopicID {
+		s.req.Topics = append(s.req.Topics, kmsg.FetchRequestTopic{Topic: fo.p.Topic(), TopicID: fo.key.TopicID})
 	}
 	t := &s.req.Topics[len(s.req.Topics)-1]
 	s.partitions = append(s.partitions, p)
@@ -73,12 +73,12 @@ func (s *session) forget(fo *follower) {
 	}
 	fo.inSession = false
 	s.size--
-	if n := len(s.req.ForgottenTopics); n == 0 || s.req.ForgottenTopics[n-1].TopicID != fo.key.topic {
+	if n := len(s.req.ForgottenTopics); n == 0 || s.req.ForgottenTopics[n-1].TopicID != fo.key.TopicID {
 		s.req.ForgottenTopics = append(s.req.ForgottenTopics,
-			kmsg.FetchRequestForgottenTopic{Topic: fo.p.Topic(), TopicID: fo.key.topic})
+			kmsg.FetchRequestForgottenTopic{Topic: fo.p.Topic(), TopicID: fo.key.TopicID})
 	}
 	t := &s.req.ForgottenTopics[len(s.req.ForgottenTopics)-1]
-	t.Partitions = append(t.Partitions, fo.key.number)
+	t.Partitions = append(t.Partitions, fo.key.Partition)
 }
 
 // request completes the next request.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/group"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/znode"
@@ -42,7 +43,7 @@ func (m *Member) put(ctx context.Context, at string, data []byte) error {
 }
 
 // LoadOffsets implements broker.ConsumerZnodes.
-func (m *Member) LoadOffsets(groupID string, partitions []group.TopicPartition) []group.FetchedOffset {
+func (m *Member) LoadOffsets(groupID string, partitions []ident.TopicPartition) []group.FetchedOffset {
 	ctx, cancel := context.WithTimeout(m.requests.ctx, m.cfg.Node.Duration(setting.RequestTimeoutMs))
 	defer cancel()
 	synced := m.store().sync(ctx) // The offset may have been committed through another broker.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/zkmeta"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/znode"
@@ -85,10 +86,10 @@ func (l *leader) readReassignments(ctx context.Context) error {
 	if old.czxid == r.Stat.Czxid && old.version == r.Stat.Version && len(old.list) == len(list) {
 		return nil // The controller wrote this itself.
 	}
-	p, seen := l.planner(), map[znode.TopicPartition]bool{}
+	p, seen := l.planner(), map[ident.TopicPartition]bool{}
 	var recs [][]byte
 	for _, want := range list {
-		key := znode.TopicPartition{Topic: want.Topic, Partition: want.Partition}
+		key := ident.TopicPartition{Topic: want.Topic, Partition: want.Partition}
 		if !seen[key] && !isUnderway(p.Image, want) {
 			// Nobody would learn of a rejection here: to its writer, an entry that disappears is complete.
 			more, f := p.Reassign(&meta.Reassignment{
@@ -158,7 +159,7 @@ func (l *leader) readPreferredElection(ctx context.Context) error {
 		l.skip(znode.PreferredElectionPath, cmp.Or(r.Err, err))
 		return nil
 	}
-	p, seen := l.planner(), map[znode.TopicPartition]bool{}
+	p, seen := l.planner(), map[ident.TopicPartition]bool{}
 	var recs [][]byte
 	for _, key := range list {
 		if !seen[key] {
@@ -171,7 +172,7 @@ func (l *leader) readPreferredElection(ctx context.Context) error {
 	return l.append(recs)
 }
 
-func (l *leader) logRejection(path string, p znode.TopicPartition, f meta.Failure) {
+func (l *leader) logRejection(path string, p ident.TopicPartition, f meta.Failure) {
 	if !f.OK() && f.Code != kerr.ElectionNotNeeded {
 		l.log.Warn("rejecting a partition's entry in an admin znode", "path", path, "topic", p.Topic,
 			"partition", p.Partition, "reason", f.Message)

@@ -84,7 +84,7 @@ func (l *leader) markOfflineReplicas() error {
 			if lost {
 				dir = meta.DirLost
 			}
-			more, _ := p.AssignDirectory(id, replica.topic, replica.index, dir) // It may be gone by now.
+			more, _ := p.AssignDirectory(id, replica.TopicID, replica.Partition, dir) // It may be gone by now.
 			recs = append(recs, more...)
 		}
 		if err := l.append(recs); err != nil {

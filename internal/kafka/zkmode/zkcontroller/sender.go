@@ -13,6 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/zkmeta"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/znode"
 	"github.com/kalda/kalda/internal/peer"
@@ -21,11 +22,6 @@ import (
 type announcement struct {
 	zkmeta.Announcement
 	sequence int64
-}
-
-type partitionID struct {
-	topic meta.UUID
-	index int32
 }
 
 // sender keeps one incarnation of a broker up to date, one request at a time. It has no queue: it sends the
@@ -46,8 +42,8 @@ type sender struct {
 	full         bool
 	acknowledged announcement // written only by the sender's goroutine
 	failing      bool
-	offline      map[partitionID]bool // false: the replica is back
-	undeleted    map[string]bool      // topics with a replica that the broker failed to delete
+	offline      map[ident.TopicIDPartition]bool // false: the replica is back
+	undeleted    map[string]bool                 // topics with a replica that the broker failed to delete
 	// sent is the image that the broker has once the update in flight, if any, is delivered.
 	sent *meta.Image
 	// missed holds the topics of sent whose deletion was completed before the broker was told of it.
@@ -57,7 +53,7 @@ type sender struct {
 func startSender(ctx context.Context, c *Controller, epoch int32, b *meta.Broker, known *meta.Image) *sender {
 	s := &sender{
 		owner: c, controllerEpoch: epoch, broker: b.ID, brokerEpoch: b.Epoch, wakeup: make(chan struct{}, 1),
-		offline: map[partitionID]bool{}, undeleted: map[string]bool{}, missed: map[string]*meta.Topic{},
+		offline: map[ident.TopicIDPartition]bool{}, undeleted: map[string]bool{}, missed: map[string]*meta.Topic{},
 	}
 	s.acknowledged.Image, s.sent = known, known
 	s.client = c.cfg.NewPeer(peer.Config{
@@ -112,11 +108,11 @@ func (s *sender) hasDeleted(t *meta.Topic) bool {
 	return s.acknowledged.Deleting[t.Name] == t && !s.undeleted[t.Name]
 }
 
-func (s *sender) takeOffline() map[partitionID]bool {
+func (s *sender) takeOffline() map[ident.TopicIDPartition]bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	offline := s.offline
-	s.offline = map[partitionID]bool{}
+	s.offline = map[ident.TopicIDPartition]bool{}
 	return offline
 }
 
@@ -209,7 +205,7 @@ func (s *sender) onRoles(r *kmsg.LeaderAndISRResponse) {
 			// A replica whose log belongs to an earlier topic of that name cannot serve either.
 			offline := code == kerr.KafkaStorageError || code == kerr.InconsistentTopicID
 			if offline || hosted && !state.DirOnline(broker) {
-				s.offline[partitionID{t.TopicID, p.Partition}] = offline
+				s.offline[ident.TopicIDPartition{TopicID: t.TopicID, Partition: p.Partition}] = offline
 			}
 			if !hosted && !logged[code] {
 				logged[code] = true
