@@ -98,11 +98,11 @@ func parseDeletionOffsets(file *planFile) (kadm.Offsets, error) {
 	offsets := make(kadm.Offsets)
 	for _, e := range entries {
 		p := file.asPartition(e)
-		if _, ok := offsets.Lookup(p.topic, p.number); ok {
+		if _, ok := offsets.Lookup(p.Topic, p.Partition); ok {
 			file.fail(e, "Offset json file contains duplicate topic partitions: %s", p)
 		}
 		// -1: no leader epoch
-		offsets.AddOffset(p.topic, p.number, file.asInt64(file.requiredField(e, "offset")), -1)
+		offsets.AddOffset(p.Topic, p.Partition, file.asInt64(file.requiredField(e, "offset")), -1)
 	}
 	return offsets, file.err
 }

@@ -99,7 +99,7 @@ func addElectionsFromFile(req *kmsg.ElectLeadersRequest, file *planFile) error {
 	req.Topics = []kmsg.ElectLeadersRequestTopic{} // nil would mean every partition
 	for _, e := range entries {
 		p := file.asPartition(e)
-		if err := addElection(req, p.topic, p.number); err != nil {
+		if err := addElection(req, p.Topic, p.Partition); err != nil {
 			file.fail(e, "%v", err)
 		}
 	}

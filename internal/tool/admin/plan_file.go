@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/textfile"
 	"github.com/kalda/kalda/internal/tool/cli"
 )
@@ -111,6 +112,6 @@ func (p *planFile) asNumber(v *textfile.JSON, javaType string, bits int) int64 {
 	return n
 }
 
-func (p *planFile) asPartition(entry *textfile.JSON) partition {
-	return partition{p.asString(p.requiredField(entry, "topic")), p.asInt32(p.requiredField(entry, "partition"))}
+func (p *planFile) asPartition(entry *textfile.JSON) ident.TopicPartition {
+	return ident.TopicPartition{Topic: p.asString(p.requiredField(entry, "topic")), Partition: p.asInt32(p.requiredField(entry, "partition"))}
 }

@@ -83,11 +83,11 @@ func (z zkAdmin) requestPreferredElection(
 	ctx context.Context, env *cli.Env, req *kmsg.ElectLeadersRequest,
 ) (err error) {
 	var topics []string
-	var wanted []partition
+	var wanted []ident.TopicPartition
 	for _, t := range req.Topics {
 		topics = append(topics, t.Topic)
 		for _, number := range t.Partitions {
-			wanted = append(wanted, partition{t.Topic, number})
+			wanted = append(wanted, ident.TopicPartition{Topic: t.Topic, Partition: number})
 		}
 	}
 	if req.Topics == nil {
@@ -102,11 +102,11 @@ func (z zkAdmin) requestPreferredElection(
 	if req.Topics == nil {
 		wanted = existing.sorted()
 	}
-	unknown := func(p partition) bool { return existing.replicas[p] == nil }
+	unknown := func(p ident.TopicPartition) bool { return existing.replicas[p] == nil }
 	valid := slices.DeleteFunc(slices.Clone(wanted), unknown)
 	var list znode.PartitionList
 	for _, p := range valid {
-		list = append(list, ident.TopicPartition{Topic: p.topic, Partition: p.number})
+		list = append(list, ident.TopicPartition{Topic: p.Topic, Partition: p.Partition})
 	}
 	err = z.CreateWithParents(ctx, znode.PreferredElectionPath, list.Encode())
 	if zkclient.CodeOf(err) == jute.NodeExists {

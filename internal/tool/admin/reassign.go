@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/java"
 	"github.com/kalda/kalda/internal/tool/kclient"
@@ -194,7 +195,7 @@ func runReassignAction(env *cli.Env, o *opt.Options, action *reassignAction) err
 }
 
 // reassignments holds the partition reassignments that are in progress.
-type reassignments map[partition]reassignment
+type reassignments map[ident.TopicPartition]reassignment
 
 type reassignment = kmsg.ListPartitionReassignmentsResponseTopicPartition
 
@@ -210,7 +211,7 @@ func (r *reassignRun) activeReassignments(ctx context.Context) (reassignments, e
 	all := reassignments{}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			all[partition{t.Topic, p.Partition}] = p
+			all[ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p
 		}
 	}
 	return all, nil
@@ -225,7 +226,7 @@ func (r *reassignRun) list(ctx context.Context) error {
 	if r.WantsJSON() {
 		for _, p := range sortedPartitions(all) {
 			r.AddJSON(cli.Object{
-				"topic": p.topic, "partition": p.number,
+				"topic": p.Topic, "partition": p.Partition,
 				"replicas": all[p].Replicas, "adding": all[p].AddingReplicas, "removing": all[p].RemovingReplicas,
 			})
 		}

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/layout"
 	"github.com/kalda/kalda/internal/format/nullable"
@@ -22,20 +22,8 @@ import (
 	"github.com/kalda/kalda/internal/tool/kclient"
 )
 
-// partition identifies a partition of a topic.
-type partition struct {
-	topic  string
-	number int32
-}
-
-func (p partition) String() string { return fmt.Sprintf("%s-%d", p.topic, p.number) }
-
-func (p partition) compare(q partition) int {
-	return cmp.Or(strings.Compare(p.topic, q.topic), cmp.Compare(p.number, q.number))
-}
-
-func sortedPartitions[V any](m map[partition]V) []partition {
-	return slices.SortedFunc(maps.Keys(m), partition.compare)
+func sortedPartitions[V any](m map[ident.TopicPartition]V) []ident.TopicPartition {
+	return slices.SortedFunc(maps.Keys(m), ident.TopicPartition.Compare)
 }
 
 // anyDir, in place of a log directory, lets the broker choose one.
@@ -43,13 +31,13 @@ const anyDir = "any"
 
 // assignment is the current or the target placement of some partitions' replicas.
 type assignment struct {
-	replicas  map[partition][]int32
-	dirs      map[partition][]string // parallel to replicas; nil means anyDir for all
-	fileOrder []partition            // the partitions in file order, including duplicates
+	replicas  map[ident.TopicPartition][]int32
+	dirs      map[ident.TopicPartition][]string // parallel to replicas; nil means anyDir for all
+	fileOrder []ident.TopicPartition            // the partitions in file order, including duplicates
 }
 
 // sorted returns the partitions, sorted by topic and number.
-func (a *assignment) sorted() []partition { return sortedPartitions(a.replicas) }
+func (a *assignment) sorted() []ident.TopicPartition { return sortedPartitions(a.replicas) }
 
 // String returns the assignment in the format of --reassignment-json-file.
 func (a *assignment) String() string {
@@ -66,8 +54,8 @@ func (a *assignment) String() string {
 				dirs[j] = layout.Quote(a.dirs[p][j])
 			}
 		}
-		fmt.Fprintf(&b, `{"topic":%s,"partition":%d,"replicas":[%s],"log_dirs":[%s]}`, layout.Quote(p.topic),
-			p.number, cli.JoinIDs(a.replicas[p]), strings.Join(dirs, ","))
+		fmt.Fprintf(&b, `{"topic":%s,"partition":%d,"replicas":[%s],"log_dirs":[%s]}`, layout.Quote(p.Topic),
+			p.Partition, cli.JoinIDs(a.replicas[p]), strings.Join(dirs, ","))
 	}
 	b.WriteString(`]}`)
 	return b.String()
@@ -80,7 +68,7 @@ func (r *reassignRun) readAssignment() (*assignment, error) {
 		return nil, err
 	}
 	file.checkVersion()
-	a := &assignment{replicas: map[partition][]int32{}, dirs: map[partition][]string{}}
+	a := &assignment{replicas: map[ident.TopicPartition][]int32{}, dirs: map[ident.TopicPartition][]string{}}
 	for _, e := range file.entries("partitions", "topic", "partition", "replicas", "log_dirs") {
 		p, replicas, dirs := file.asPartition(e), []int32{}, []string(nil)
 		for _, id := range file.asArray(file.requiredField(e, "replicas")) {
@@ -142,7 +130,7 @@ func duplicates[T comparable](list []T) (dups []T) {
 func (r *reassignRun) currentAssignment(
 	ctx context.Context, topics []string, mustExist bool,
 ) (*assignment, error) {
-	a := &assignment{replicas: map[partition][]int32{}, dirs: map[partition][]string{}}
+	a := &assignment{replicas: map[ident.TopicPartition][]int32{}, dirs: map[ident.TopicPartition][]string{}}
 	if len(topics) == 0 {
 		return a, nil
 	}
@@ -169,7 +157,7 @@ func (r *reassignRun) currentAssignment(
 			return nil, err
 		}
 		for _, p := range t.Partitions {
-			a.replicas[partition{name, p.Partition}] = p.Replicas
+			a.replicas[ident.TopicPartition{Topic: name, Partition: p.Partition}] = p.Replicas
 		}
 	}
 	return a, nil
@@ -177,11 +165,11 @@ func (r *reassignRun) currentAssignment(
 
 // replicaID identifies one partition's replica on one broker.
 type replicaID struct {
-	partition
+	ident.TopicPartition
 	broker int32
 }
 
-func (r replicaID) String() string { return fmt.Sprintf("%s-%d", r.partition, r.broker) }
+func (r replicaID) String() string { return fmt.Sprintf("%s-%d", r.TopicPartition, r.broker) }
 
 // replicaDirs holds a replica's current log directory and, during a move, its future one.
 type replicaDirs struct{ current, future string }
@@ -191,7 +179,7 @@ type replicaDirs struct{ current, future string }
 func (r *reassignRun) describeReplicaDirs(
 	ctx context.Context, a *assignment,
 ) (map[replicaID]replicaDirs, error) {
-	byBroker := map[int32][]partition{}
+	byBroker := map[int32][]ident.TopicPartition{}
 	for _, p := range a.sorted() {
 		for _, id := range a.replicas[p] {
 			byBroker[id] = append(byBroker[id], p)
@@ -201,13 +189,13 @@ func (r *reassignRun) describeReplicaDirs(
 	for _, id := range slices.Sorted(maps.Keys(byBroker)) {
 		req := kmsg.NewPtrDescribeLogDirsRequest()
 		for _, p := range byBroker[id] {
-			if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != p.topic {
+			if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != p.Topic {
 				t := kmsg.NewDescribeLogDirsRequestTopic()
-				t.Topic = p.topic
+				t.Topic = p.Topic
 				req.Topics = append(req.Topics, t)
 			}
 			t := &req.Topics[len(req.Topics)-1]
-			t.Partitions = append(t.Partitions, p.number)
+			t.Partitions = append(t.Partitions, p.Partition)
 		}
 		resp, err := req.RequestWith(ctx, kclient.Broker{Client: r.Client, ID: id})
 		if kclient.IsBrokerDown(err) {
@@ -229,7 +217,7 @@ func (r *reassignRun) describeReplicaDirs(
 func addReplicaDirs(found map[replicaID]replicaDirs, id int32, d *kmsg.DescribeLogDirsResponseDir) {
 	for _, t := range d.Topics {
 		for _, p := range t.Partitions {
-			replica := replicaID{partition{t.Topic, p.Partition}, id}
+			replica := replicaID{ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}, id}
 			dirs := found[replica]
 			if p.IsFuture {
 				dirs.future = d.Dir
@@ -281,11 +269,11 @@ func (r *reassignRun) generate(ctx context.Context) error {
 
 // printProposal prints the current assignment, and a new one that spreads its partitions over the brokers.
 func (r *reassignRun) printProposal(current *assignment, brokers []*meta.Broker) error {
-	proposed := &assignment{replicas: map[partition][]int32{}}
+	proposed := &assignment{replicas: map[ident.TopicPartition][]int32{}}
 	// Each iteration places the replicas of one topic, whose partitions are the first n elements of list.
 	for list := current.sorted(); len(list) > 0; {
 		n := 0
-		for n < len(list) && list[n].topic == list[0].topic {
+		for n < len(list) && list[n].Topic == list[0].Topic {
 			n++
 		}
 		random := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/znode"
 	"github.com/kalda/kalda/internal/tool/cli"
@@ -115,7 +116,8 @@ func (r *reassignRun) rollbackAssignment(ctx context.Context, target *assignment
 			}
 		}
 	}
-	maps.DeleteFunc(current.replicas, func(p partition, _ []int32) bool { return target.replicas[p] == nil })
+	notInTarget := func(p ident.TopicPartition, _ []int32) bool { return target.replicas[p] == nil }
+	maps.DeleteFunc(current.replicas, notInTarget)
 	return current, r.fillLogDirs(ctx, current)
 }
 
@@ -137,20 +139,20 @@ func (a *assignment) destinations(current *assignment) (ids []int32) {
 // alterReassignments asks the controller to move partitions. A nil replica list cancels the partition's
 // reassignment. failed has a message for each partition that the controller rejected.
 func (r *reassignRun) alterReassignments(
-	ctx context.Context, to map[partition][]int32,
+	ctx context.Context, to map[ident.TopicPartition][]int32,
 ) (failed []string, err error) {
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	req.TimeoutMillis = 60_000
 	req.AllowReplicationFactorChange = !r.Has("disallow-replication-factor-change")
 	for _, p := range sortedPartitions(to) {
-		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != p.topic {
+		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != p.Topic {
 			t := kmsg.NewAlterPartitionAssignmentsRequestTopic()
-			t.Topic = p.topic
+			t.Topic = p.Topic
 			req.Topics = append(req.Topics, t)
 		}
 		t := &req.Topics[len(req.Topics)-1]
 		entry := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
-		entry.Partition, entry.Replicas = p.number, to[p]
+		entry.Partition, entry.Replicas = p.Partition, to[p]
 		t.Partitions = append(t.Partitions, entry)
 	}
 	resp, err := req.RequestWith(ctx, r.requestor)
@@ -186,7 +188,7 @@ func (a *assignment) explicitLogDirs() map[replicaID]string {
 
 func sortedReplicas[V any](m map[replicaID]V) []replicaID {
 	return slices.SortedFunc(maps.Keys(m), func(a, b replicaID) int {
-		return cmp.Or(a.compare(b.partition), cmp.Compare(a.broker, b.broker))
+		return cmp.Or(a.Compare(b.TopicPartition), cmp.Compare(a.broker, b.broker))
 	})
 }
 
@@ -226,7 +228,7 @@ func (r *reassignRun) requestLogDirMoves(ctx context.Context, pending map[replic
 			byBroker[replica.broker] = req
 		}
 		t := kmsg.NewAlterReplicaLogDirsRequestDirTopic()
-		t.Topic, t.Partitions = replica.topic, []int32{replica.number}
+		t.Topic, t.Partitions = replica.Topic, []int32{replica.Partition}
 		d := kmsg.NewAlterReplicaLogDirsRequestDir()
 		d.Dir, d.Topics = pending[replica], append(d.Topics, t)
 		req.Dirs = append(req.Dirs, d)
@@ -239,7 +241,7 @@ func (r *reassignRun) requestLogDirMoves(ctx context.Context, pending map[replic
 		}
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				codes[replicaID{partition{t.Topic, p.Partition}, id}] = p.ErrorCode
+				codes[replicaID{ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}, id}] = p.ErrorCode
 			}
 		}
 	}
@@ -252,7 +254,7 @@ func (r *reassignRun) requestLogDirMoves(ctx context.Context, pending map[replic
 			return fmt.Errorf("Failed to alter dir for %s\nCaused by: %s", replica, java.Throwable(err, ""))
 		}
 		fmt.Fprintf(r.Out, "Successfully started moving log directory to %s for replica %s with broker %d \n",
-			pending[replica], replica.partition, replica.broker)
+			pending[replica], replica.TopicPartition, replica.broker)
 		delete(pending, replica)
 	}
 	return nil
@@ -267,7 +269,7 @@ func (r *reassignRun) cancel(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	toCancel := map[partition][]int32{}
+	toCancel := map[ident.TopicPartition][]int32{}
 	for p := range target.replicas {
 		if _, ok := active[p]; ok {
 			toCancel[p] = nil
@@ -324,7 +326,7 @@ func (r *reassignRun) verify(ctx context.Context) error {
 	}
 	topics := map[string]bool{}
 	for p := range target.replicas {
-		topics[p.topic] = true
+		topics[p.Topic] = true
 	}
 	current, err := r.currentAssignment(ctx, slices.Sorted(maps.Keys(topics)), false)
 	if err != nil {
@@ -378,18 +380,18 @@ func (r *reassignRun) verifyLogDirMoves(ctx context.Context, target *assignment)
 		switch {
 		case actual.current == "":
 			done = false
-			fmt.Fprintf(r.Out, "Partition %s is not found in any live log dir on broker %d. There is likely an offline log directory on the broker.\n", replica.partition, replica.broker)
+			fmt.Fprintf(r.Out, "Partition %s is not found in any live log dir on broker %d. There is likely an offline log directory on the broker.\n", replica.TopicPartition, replica.broker)
 		case actual.future == targetDir:
 			done = false
 			fmt.Fprintf(r.Out, "Reassignment of replica %s is still in progress.\n", replica)
 		case actual.future != "":
 			done = false
-			fmt.Fprintf(r.Out, "Partition %s on broker %d is being moved to log dir %s instead of %s.\n", replica.partition,
+			fmt.Fprintf(r.Out, "Partition %s on broker %d is being moved to log dir %s instead of %s.\n", replica.TopicPartition,
 				replica.broker, actual.future, targetDir)
 		case actual.current == targetDir:
 			fmt.Fprintf(r.Out, "Reassignment of replica %s completed successfully.\n", replica)
 		default:
-			fmt.Fprintf(r.Out, "Partition %s on broker %d is not being moved from log dir %s to %s.\n", replica.partition,
+			fmt.Fprintf(r.Out, "Partition %s on broker %d is not being moved from log dir %s to %s.\n", replica.TopicPartition,
 				replica.broker, actual.current, targetDir)
 		}
 	}
@@ -401,8 +403,8 @@ type copyRoute struct{ sources, destinations []int32 }
 
 // copyRoutes returns a copyRoute for each partition that is being reassigned (in active), or is about to be
 // (in target).
-func copyRoutes(target, current *assignment, active reassignments) map[partition]copyRoute {
-	out := map[partition]copyRoute{}
+func copyRoutes(target, current *assignment, active reassignments) map[ident.TopicPartition]copyRoute {
+	out := map[ident.TopicPartition]copyRoute{}
 	without := func(list, other []int32) []int32 {
 		return slices.DeleteFunc(slices.Clone(list), func(id int32) bool { return slices.Contains(other, id) })
 	}
@@ -455,11 +457,13 @@ func (r *reassignRun) setThrottles(
 // throttleRoutes limits the copying between the routes' brokers to rate bytes per second. In the topics'
 // configs it lists the sources as throttled leader replicas and the destinations as throttled follower
 // replicas, and it sets the rate on all of these brokers.
-func (r *reassignRun) throttleRoutes(ctx context.Context, all map[partition]copyRoute, rate string) error {
+func (r *reassignRun) throttleRoutes(
+	ctx context.Context, all map[ident.TopicPartition]copyRoute, rate string,
+) error {
 	leaders, followers, brokers := map[string][]string{}, map[string][]string{}, map[int32]bool{}
 	for p, route := range all {
-		leaders[p.topic] = append(leaders[p.topic], throttledReplicaList(p, route.sources)...)
-		followers[p.topic] = append(followers[p.topic], throttledReplicaList(p, route.destinations)...)
+		leaders[p.Topic] = append(leaders[p.Topic], throttledReplicaList(p, route.sources)...)
+		followers[p.Topic] = append(followers[p.Topic], throttledReplicaList(p, route.destinations)...)
 		for _, id := range slices.Concat(route.sources, route.destinations) {
 			brokers[id] = true
 		}
@@ -487,9 +491,9 @@ func (r *reassignRun) throttleRoutes(ctx context.Context, all map[partition]copy
 }
 
 // throttledReplicaList returns the partition:broker entries for a *.throttled.replicas config.
-func throttledReplicaList(p partition, brokers []int32) (out []string) {
+func throttledReplicaList(p ident.TopicPartition, brokers []int32) (out []string) {
 	for _, id := range brokers {
-		out = append(out, fmt.Sprintf("%d:%d", p.number, id))
+		out = append(out, fmt.Sprintf("%d:%d", p.Partition, id))
 	}
 	return out
 }
@@ -528,7 +532,7 @@ func (r *reassignRun) clearThrottlesOn(ctx context.Context, nodes []int32, targe
 		brokers[id] = true
 	}
 	for p, replicas := range target.replicas {
-		topics[p.topic] = true
+		topics[p.Topic] = true
 		for _, id := range replicas {
 			brokers[id] = true
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/tool/cli"
 )
 
@@ -71,10 +72,10 @@ func TestCopyRoutes(t *testing.T) {
 		return m
 	}
 	active := reassignments{
-		{"foo", 0}: move("1,3,2", 1, 3), {"foo", 1}: move("3,1,2", 1), {"foo", 2}: move("1,2,3", 2),
+		{Topic: "foo", Partition: 0}: move("1,3,2", 1, 3), {Topic: "foo", Partition: 1}: move("3,1,2", 1), {Topic: "foo", Partition: 2}: move("1,2,3", 2),
 	}
-	target := &assignment{replicas: map[partition][]int32{{"foo", 2}: {2}, {"bar", 1}: {2}}}
-	current := &assignment{replicas: map[partition][]int32{{"foo", 2}: {1, 2, 3}, {"bar", 1}: {3}}}
+	target := &assignment{replicas: map[ident.TopicPartition][]int32{{Topic: "foo", Partition: 2}: {2}, {Topic: "bar", Partition: 1}: {2}}}
+	current := &assignment{replicas: map[ident.TopicPartition][]int32{{Topic: "foo", Partition: 2}: {1, 2, 3}, {Topic: "bar", Partition: 1}: {3}}}
 	got := map[string][]int32{}
 	for p, m := range copyRoutes(target, current, active) {
 		got[p.String()+" from"], got[p.String()+" to"] = m.sources, m.destinations

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/peer/request"
@@ -29,8 +30,9 @@ const (
 
 // waitingMoves lists the moves that wait for a broker which is down.
 type waitingMoves struct {
-	offline    []partition // They have no leader.
-	notServing []partition // Their leaders refuse clients, as they do while they wait for other replicas.
+	offline []ident.TopicPartition // They have no leader.
+	// notServing have leaders that refuse clients, as they do while they wait for other replicas.
+	notServing []ident.TopicPartition
 }
 
 func (w waitingMoves) any() bool { return len(w.offline)+len(w.notServing) > 0 }
@@ -61,7 +63,7 @@ func (r *reassignRun) findWaiting(ctx context.Context, moves reassignments) (w w
 	defer cancel()
 	var topics []string
 	for _, p := range sortedPartitions(moves) {
-		topics = append(topics, p.topic)
+		topics = append(topics, p.Topic)
 	}
 	resp, err := request.Metadata(slices.Compact(topics)...).RequestWith(ctx, r.Client)
 	if err != nil {
@@ -73,7 +75,7 @@ func (r *reassignRun) findWaiting(ctx context.Context, moves reassignments) (w w
 	}
 	for _, t := range resp.Topics {
 		for _, state := range t.Partitions {
-			p := partition{nullable.ValueOr(t.Topic, ""), state.Partition}
+			p := ident.TopicPartition{Topic: nullable.ValueOr(t.Topic, ""), Partition: state.Partition}
 			_, isMoving := moves[p]
 			mayWait := len(state.ISR) == 1 && slices.ContainsFunc(state.Replicas, isDown)
 			switch {
@@ -88,23 +90,23 @@ func (r *reassignRun) findWaiting(ctx context.Context, moves reassignments) (w w
 	return w
 }
 
-func (r *reassignRun) refusesClients(ctx context.Context, leader int32, p partition) bool {
-	replica := request.Leader(kclient.Broker{Client: r.Client, ID: leader}, p.topic, p.number)
+func (r *reassignRun) refusesClients(ctx context.Context, leader int32, p ident.TopicPartition) bool {
+	replica := request.Leader(kclient.Broker{Client: r.Client, ID: leader}, p.Topic, p.Partition)
 	_, err := replica.Offset(ctx, request.Latest)
 	return errors.Is(err, kerr.NotLeaderOrFollower)
 }
 
 func (r *reassignRun) warnOf(w waitingMoves) {
-	warn := func(list []partition, state, otherwise string) {
+	warn := func(list []ident.TopicPartition, state, otherwise string) {
 		if len(list) == 0 {
 			return
 		}
-		slices.SortFunc(list, partition.compare)
+		slices.SortFunc(list, ident.TopicPartition.Compare)
 		fmt.Fprintf(r.Err, "Warning: the reassignment waits, because these partitions have %s: %s\n", state,
 			cli.Join(list, ","))
 		fmt.Fprintln(r.Err, "If that lasts, start the brokers that have their records. If those are gone for good, continue with the running replicas, which can lose records. For each partition, run:")
 		fmt.Fprintf(r.Err, "  kalda leader-election --election-type unclean --topic %s --partition %d\n%s",
-			list[0].topic, list[0].number, otherwise)
+			list[0].Topic, list[0].Partition, otherwise)
 	}
 	warn(w.offline, "no leader", "")
 	warn(w.notServing, "a leader that does not serve yet",

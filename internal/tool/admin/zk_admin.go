@@ -14,6 +14,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/znode"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/kafkazk"
@@ -112,7 +113,7 @@ func (z zkAdmin) readTopicAssignment(ctx context.Context, name string) (znode.As
 
 // currentAssignment returns the replicas of the topics' partitions, and skips topics that do not exist.
 func (z zkAdmin) currentAssignment(ctx context.Context, topics []string) (*assignment, error) {
-	all := &assignment{replicas: map[partition][]int32{}}
+	all := &assignment{replicas: map[ident.TopicPartition][]int32{}}
 	for _, name := range topics {
 		if meta.TopicNameError(name) != "" {
 			continue
@@ -122,7 +123,7 @@ func (z zkAdmin) currentAssignment(ctx context.Context, topics []string) (*assig
 			return nil, err
 		}
 		for number, replicas := range a.Partitions {
-			all.replicas[partition{name, number}] = convertIDs[int32](replicas)
+			all.replicas[ident.TopicPartition{Topic: name, Partition: number}] = convertIDs[int32](replicas)
 		}
 	}
 	return all, nil

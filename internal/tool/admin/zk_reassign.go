@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/znode"
 	"github.com/kalda/kalda/internal/tool/cli"
 )
@@ -55,7 +56,7 @@ func (r *reassignRun) runOnZooKeeper(ctx context.Context, zk zkAdmin) error {
 
 func (a *assignment) topics() (names []string) {
 	for _, p := range a.sorted() {
-		names = append(names, p.topic)
+		names = append(names, p.Topic)
 	}
 	return slices.Compact(names)
 }
@@ -72,14 +73,16 @@ func (r *reassignRun) activeReassignmentsInZooKeeper(ctx context.Context) (reass
 	}
 	active := reassignments{}
 	for _, entry := range pending {
-		active[partition{entry.Topic, entry.Partition}] = reassignment{Replicas: convertIDs[int32](entry.Replicas)}
+		tp := ident.TopicPartition{Topic: entry.Topic, Partition: entry.Partition}
+		active[tp] = reassignment{Replicas: convertIDs[int32](entry.Replicas)}
 	}
 	return active, nil
 }
 
 // checkTargetExists fails if the target names an unknown partition, or needs a broker that is not live.
 func checkTargetExists(target, current *assignment, live []int32) error {
-	missing := slices.DeleteFunc(target.sorted(), func(p partition) bool { return current.replicas[p] != nil })
+	exists := func(p ident.TopicPartition) bool { return current.replicas[p] != nil }
+	missing := slices.DeleteFunc(target.sorted(), exists)
 	if len(missing) > 0 {
 		return fmt.Errorf("The proposed assignment contains non-existent partitions: List(%s)", cli.Join(missing, ", "))
 	}
@@ -94,7 +97,8 @@ func checkTargetExists(target, current *assignment, live []int32) error {
 }
 
 func (r *reassignRun) executeOnZooKeeper(ctx context.Context, target, current *assignment) error {
-	maps.DeleteFunc(current.replicas, func(p partition, _ []int32) bool { return target.replicas[p] == nil })
+	notInTarget := func(p ident.TopicPartition, _ []int32) bool { return target.replicas[p] == nil }
+	maps.DeleteFunc(current.replicas, notInTarget)
 	fmt.Fprintf(r.Out, rollbackFormat, current)
 	if err := r.setThrottles(ctx, target, current, nil); err != nil {
 		return err
@@ -102,7 +106,7 @@ func (r *reassignRun) executeOnZooKeeper(ctx context.Context, target, current *a
 	var request znode.Reassignments
 	for _, p := range target.sorted() {
 		replicas := convertIDs[meta.NodeID](target.replicas[p])
-		request = append(request, znode.Reassignment{Topic: p.topic, Partition: p.number, Replicas: replicas})
+		request = append(request, znode.Reassignment{Topic: p.Topic, Partition: p.Partition, Replicas: replicas})
 	}
 	if err := r.zk.CreateWithParents(ctx, znode.ReassignmentsPath, request.Encode()); err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/desired"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/tool/java"
 )
 
@@ -157,10 +158,6 @@ type move struct {
 
 // reassign takes moves that are grouped by their topics.
 func (s *session) reassign() operation[move] {
-	type partition struct {
-		topic  string
-		number int32
-	}
 	send := func(moves []move) ([]error, error) {
 		req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 		for i, m := range moves {
@@ -178,13 +175,16 @@ func (s *session) reassign() operation[move] {
 		if err := java.ErrorFor(resp.ErrorCode, resp.ErrorMessage); err != nil {
 			return slices.Repeat([]error{err}, len(moves)), nil
 		}
-		results := map[partition]error{}
+		results := map[ident.TopicPartition]error{}
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				results[partition{t.Topic, p.Partition}] = java.ErrorFor(p.ErrorCode, p.ErrorMessage)
+				tp := ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}
+				results[tp] = java.ErrorFor(p.ErrorCode, p.ErrorMessage)
 			}
 		}
-		return inOrder(moves, func(m move) partition { return partition{m.topic.Name, m.Partition} }, results), nil
+		return inOrder(moves, func(m move) ident.TopicPartition {
+			return ident.TopicPartition{Topic: m.topic.Name, Partition: m.Partition}
+		}, results), nil
 	}
 	return operation[move]{send: send}
 }

@@ -12,12 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/format/ident"
 )
-
-type topicPartition struct {
-	topic     string
-	partition int32
-}
 
 // unknownOffset is the position in a partition whose leader has not answered since it was assigned.
 const unknownOffset = -1
@@ -25,34 +21,35 @@ const unknownOffset = -1
 // positions holds the next offset to consume in each assigned partition.
 type positions struct {
 	mu   sync.Mutex
-	next map[topicPartition]kgo.EpochOffset
+	next map[ident.TopicPartition]kgo.EpochOffset
 }
 
-func (p *positions) set(tp topicPartition, at kgo.EpochOffset) {
+func (p *positions) set(tp ident.TopicPartition, at kgo.EpochOffset) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.next == nil {
-		p.next = make(map[topicPartition]kgo.EpochOffset)
+		p.next = make(map[ident.TopicPartition]kgo.EpochOffset)
 	}
 	p.next[tp] = at
 }
 
 // advance moves the position in rec's partition to the offset after rec.
 func (p *positions) advance(rec *kgo.Record) {
-	p.set(topicPartition{rec.Topic, rec.Partition},
+	p.set(ident.TopicPartition{Topic: rec.Topic, Partition: rec.Partition},
 		kgo.EpochOffset{Epoch: rec.LeaderEpoch, Offset: rec.Offset + 1})
 }
 
 func (p *positions) nextOffsetFor(rec *kgo.Record) int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.next[topicPartition{rec.Topic, rec.Partition}].Offset
+	return p.next[ident.TopicPartition{Topic: rec.Topic, Partition: rec.Partition}].Offset
 }
 
 // rewind moves the partition's position back to rec, unless the position is already at or before rec.
 func (p *positions) rewind(rec *kgo.Record) {
 	if rec.Offset < p.nextOffsetFor(rec) {
-		p.set(topicPartition{rec.Topic, rec.Partition}, kgo.EpochOffset{Epoch: -1, Offset: rec.Offset})
+		tp := ident.TopicPartition{Topic: rec.Topic, Partition: rec.Partition}
+		p.set(tp, kgo.EpochOffset{Epoch: -1, Offset: rec.Offset})
 	}
 }
 
@@ -63,21 +60,21 @@ func (p *positions) skipMarker(rec *kgo.Record) {
 	}
 }
 
-func (p *positions) removeIf(match func(topicPartition) bool) {
+func (p *positions) removeIf(match func(ident.TopicPartition) bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	maps.DeleteFunc(p.next, func(tp topicPartition, _ kgo.EpochOffset) bool { return match(tp) })
+	maps.DeleteFunc(p.next, func(tp ident.TopicPartition, _ kgo.EpochOffset) bool { return match(tp) })
 }
 
 func (p *positions) remove(partitions map[string][]int32) {
-	p.removeIf(func(tp topicPartition) bool { return slices.Contains(partitions[tp.topic], tp.partition) })
+	p.removeIf(func(tp ident.TopicPartition) bool { return slices.Contains(partitions[tp.Topic], tp.Partition) })
 }
 
 func (p *positions) removeTopic(topic string) {
-	p.removeIf(func(tp topicPartition) bool { return tp.topic == topic })
+	p.removeIf(func(tp ident.TopicPartition) bool { return tp.Topic == topic })
 }
 
-func (p *positions) clear() { p.removeIf(func(topicPartition) bool { return true }) }
+func (p *positions) clear() { p.removeIf(func(ident.TopicPartition) bool { return true }) }
 
 func (p *positions) snapshot() map[string]map[int32]kgo.EpochOffset {
 	p.mu.Lock()
@@ -87,10 +84,10 @@ func (p *positions) snapshot() map[string]map[int32]kgo.EpochOffset {
 		if at.Offset == unknownOffset {
 			continue
 		}
-		if all[tp.topic] == nil {
-			all[tp.topic] = make(map[int32]kgo.EpochOffset)
+		if all[tp.Topic] == nil {
+			all[tp.Topic] = make(map[int32]kgo.EpochOffset)
 		}
-		all[tp.topic][tp.partition] = at
+		all[tp.Topic][tp.Partition] = at
 	}
 	return all
 }
@@ -102,14 +99,14 @@ func (p *positions) unknown() TopicPartitions {
 	found := TopicPartitions{}
 	for tp, at := range p.next {
 		if at.Offset == unknownOffset {
-			found[tp.topic] = append(found[tp.topic], tp.partition)
+			found[tp.Topic] = append(found[tp.Topic], tp.Partition)
 		}
 	}
 	return found
 }
 
 // setIfUnknown sets a position, unless the partition has returned a record or was revoked in the meantime.
-func (p *positions) setIfUnknown(tp topicPartition, offset int64) {
+func (p *positions) setIfUnknown(tp ident.TopicPartition, offset int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.next[tp].Offset == unknownOffset {
@@ -132,7 +129,7 @@ const (
 func (r *Reader) initPositions(ctx context.Context, offsets startOffsets) (startOffsets, error) {
 	<-r.clientReady
 	policy := r.settings.values["auto.offset.reset"]
-	var starts, ends, resets map[topicPartition]int64
+	var starts, ends, resets map[ident.TopicPartition]int64
 	if r.autoCommit && policy != "none" {
 		assigned := TopicPartitions{}
 		for topic, partitions := range offsets {
@@ -146,7 +143,7 @@ func (r *Reader) initPositions(ctx context.Context, offsets startOffsets) (start
 	}
 	for topic, partitions := range offsets {
 		for partition, offset := range partitions {
-			tp, at := topicPartition{topic, partition}, offset.EpochOffset()
+			tp, at := ident.TopicPartition{Topic: topic, Partition: partition}, offset.EpochOffset()
 			// For a partition without a committed offset, franz-go passes the configured reset offset.
 			committed := offset != r.settings.resetOffset()
 			end, endKnown := ends[tp]
@@ -191,7 +188,7 @@ func (r *Reader) resolveUnknownPositions(ctx context.Context) {
 // partitions.
 func (r *Reader) listResetOffsets(ctx context.Context, partitionsByTopic TopicPartitions,
 	policy string,
-) map[topicPartition]int64 {
+) map[ident.TopicPartition]int64 {
 	if policy == "earliest" {
 		return r.listOffsets(ctx, partitionsByTopic, EarliestTimestamp, false)
 	}
@@ -216,7 +213,7 @@ func (r *Reader) listResetOffsets(ctx context.Context, partitionsByTopic TopicPa
 // probeTimeout, so that an unresponsive leader does not hold up the other partitions.
 func (r *Reader) listOffsets(
 	ctx context.Context, partitionsByTopic TopicPartitions, timestamp int64, readCommitted bool,
-) map[topicPartition]int64 {
+) map[ident.TopicPartition]int64 {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	var wanted []OffsetPartition
@@ -229,7 +226,7 @@ func (r *Reader) listOffsets(
 	if readCommitted {
 		req.IsolationLevel = 1 // READ_COMMITTED
 	}
-	offsets := make(map[topicPartition]int64)
+	offsets := make(map[ident.TopicPartition]int64)
 	for _, shard := range r.Client.RequestSharded(ctx, req) {
 		resp, ok := shard.Resp.(*kmsg.ListOffsetsResponse)
 		if !ok {
@@ -238,7 +235,7 @@ func (r *Reader) listOffsets(
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
 				if p.ErrorCode == 0 {
-					offsets[topicPartition{t.Topic, p.Partition}] = p.Offset
+					offsets[ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p.Offset
 				}
 			}
 		}

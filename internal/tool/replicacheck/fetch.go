@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 const (
@@ -20,15 +22,10 @@ const (
 	maxFetchBytes = 32 << 20
 )
 
-type partitionKey struct {
-	topic  string
-	number int32
-}
-
 // brokerFetch is a fetch request to one broker, and the replicas that receive its results.
 type brokerFetch struct {
 	request  *kmsg.FetchRequest
-	replicas map[partitionKey]*replica
+	replicas map[ident.TopicPartition]*replica
 }
 
 // fetchAll fetches from all brokers in parallel, and stores each result in the replica that it belongs to, in
@@ -51,7 +48,7 @@ func (v *verifier) fetchAll(ctx context.Context) {
 			wanted.Partition, wanted.FetchOffset, wanted.PartitionMaxBytes = p.number, p.nextOffset, int32(v.fetchSize)
 			f.request.Topics = append(f.request.Topics,
 				kmsg.FetchRequestTopic{Topic: p.topic, Partitions: []kmsg.FetchRequestTopicPartition{wanted}})
-			f.replicas[partitionKey{p.topic, p.number}] = r
+			f.replicas[ident.TopicPartition{Topic: p.topic, Partition: p.number}] = r
 		}
 	}
 	var wg sync.WaitGroup
@@ -70,7 +67,7 @@ func (v *verifier) newFetch() *brokerFetch {
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID, req.MinBytes, req.MaxBytes = debuggingReplicaID, 1, maxFetchBytes
 	req.MaxWaitMillis = int32(v.maxWaitMs)
-	return &brokerFetch{req, map[partitionKey]*replica{}}
+	return &brokerFetch{req, map[ident.TopicPartition]*replica{}}
 }
 
 func (f *brokerFetch) send(ctx context.Context, broker kmsg.Requestor) {
@@ -84,7 +81,7 @@ func (f *brokerFetch) send(ctx context.Context, broker kmsg.Requestor) {
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
-			if r := f.replicas[partitionKey{t.Topic, p.Partition}]; r != nil {
+			if r := f.replicas[ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}]; r != nil {
 				r.err, r.batches = kerr.ErrorForCode(p.ErrorCode), p.RecordBatches
 				r.logStart, r.highWatermark = p.LogStartOffset, p.HighWatermark
 			}
