@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/query/kafkaquery"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/kclient"
@@ -44,8 +45,8 @@ func TestLag_SkipsAbortedRecords(t *testing.T) {
 		end += int64(batches) + 1
 		// The marker is written after the answer.
 		for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
-			partition := kafkaquery.Partition{Topic: "a"}
-			ends, err := cluster.Offsets(t.Context(), []kafkaquery.Partition{partition}, kafkaquery.Latest)
+			partition := ident.TopicPartition{Topic: "a"}
+			ends, err := cluster.Offsets(t.Context(), []ident.TopicPartition{partition}, kafkaquery.Latest)
 			if ends[partition] == end {
 				return
 			}
@@ -60,7 +61,7 @@ func TestLag_SkipsAbortedRecords(t *testing.T) {
 			"the leader": cluster.LoadAges, "the records": cluster.ReadAges,
 		} {
 			group := &kafkaquery.Group{Offsets: []kafkaquery.Offset{
-				{Partition: kafkaquery.Partition{Topic: "a"}, End: end, Lag: end, Age: kafkaquery.Unknown},
+				{TopicPartition: ident.TopicPartition{Topic: "a"}, End: end, Lag: end, Age: kafkaquery.Unknown},
 			}}
 			check(load(t.Context(), []*kafkaquery.Group{group}))
 			if age := group.Offsets[0].Age; age < 0 || age.Round(time.Hour) != want {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/query/kafkaquery"
 )
@@ -55,8 +56,8 @@ type survey struct {
 	cluster   *kafkaquery.Cluster
 	retention map[string]health.Retention // of each topic that the observer sees
 	mirrored  map[string]bool
-	starts    map[kafkaquery.Partition]int64
-	density   map[kafkaquery.Partition]float64 // bytes for each offset, where retention.bytes applies
+	starts    map[ident.TopicPartition]int64
+	density   map[ident.TopicPartition]float64 // bytes for each offset, where retention.bytes applies
 	reads     int
 }
 
@@ -183,11 +184,11 @@ func (s *survey) sees(topic string) bool {
 
 // loadLogs reads the starts and the sizes of the partitions in which some group lags.
 func (s *survey) loadLogs(ctx context.Context, groups []*kafkaquery.Group) error {
-	ends := map[kafkaquery.Partition]int64{}
+	ends := map[ident.TopicPartition]int64{}
 	for _, g := range groups {
 		for _, o := range g.Offsets {
 			if o.HasCommit() && o.Committed < o.End {
-				ends[o.Partition] = o.End
+				ends[o.TopicPartition] = o.End
 			}
 		}
 	}
@@ -196,7 +197,7 @@ func (s *survey) loadLogs(ctx context.Context, groups []*kafkaquery.Group) error
 	var limited []kafkaquery.Range
 	for p, start := range s.starts {
 		if s.retention[p.Topic].Bytes > 0 {
-			limited = append(limited, kafkaquery.Range{Partition: p, Start: start, End: ends[p]})
+			limited = append(limited, kafkaquery.Range{TopicPartition: p, Start: start, End: ends[p]})
 		}
 	}
 	s.density, sizeErr = s.cluster.BytesPerOffset(ctx, limited)
@@ -205,7 +206,7 @@ func (s *survey) loadLogs(ctx context.Context, groups []*kafkaquery.Group) error
 
 func (s *survey) isWithinLogs(g *kafkaquery.Group) bool {
 	return !slices.ContainsFunc(g.Offsets, func(o kafkaquery.Offset) bool {
-		return o.HasCommit() && o.Committed < s.starts[o.Partition]
+		return o.HasCommit() && o.Committed < s.starts[o.TopicPartition]
 	})
 }
 
@@ -222,9 +223,9 @@ func (s *survey) describe(g *kafkaquery.Group) health.Group {
 			continue
 		}
 		group.Positions = append(group.Positions, health.Position{
-			PartitionID: health.PartitionID(o.Partition), Retention: s.retention[o.Topic],
-			Committed: o.Committed, Start: s.starts[o.Partition], End: o.End,
-			UnreadBytes: int64(s.density[o.Partition] * float64(o.End-o.Committed)),
+			PartitionID: health.PartitionID{Topic: o.Topic, Index: o.Partition}, Retention: s.retention[o.Topic],
+			Committed: o.Committed, Start: s.starts[o.TopicPartition], End: o.End,
+			UnreadBytes: int64(s.density[o.TopicPartition] * float64(o.End-o.Committed)),
 			Assigned:    assigned[o.Topic], MayHaveMarkers: mayHaveMarkers, Age: o.Age, History: o.History,
 			Mirrored: s.mirrored[o.Topic],
 		})
@@ -272,7 +273,7 @@ func (s *survey) readAge(ctx context.Context, p *health.Position) error {
 		}
 		return !found && r.Offset < p.Committed+maxAbortedTail
 	}
-	partition := kafkaquery.Partition(p.PartitionID)
+	partition := ident.TopicPartition{Topic: p.Topic, Partition: p.Index}
 	next, err := s.cluster.ReadRecords(ctx, partition, max(p.Committed, p.Start), visit)
 	if !found && next >= p.End {
 		p.Age = 0

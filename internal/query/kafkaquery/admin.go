@@ -10,6 +10,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
@@ -54,7 +55,7 @@ func (c *Cluster) settings(
 
 // Move is a partition reassignment in progress. Replicas includes those being added and removed.
 type Move struct {
-	Partition
+	ident.TopicPartition
 	Replicas, Adding, Removing []meta.NodeID
 }
 
@@ -63,7 +64,8 @@ func (c *Cluster) Moves() (moves []Move) {
 	for t := range c.Topics {
 		for i, p := range t.Partitions {
 			if p.Reassigning() {
-				moves = append(moves, Move{Partition{t.Name, int32(i)}, p.Replicas, p.Adding, p.Removing})
+				tp := ident.TopicPartition{Topic: t.Name, Partition: int32(i)}
+				moves = append(moves, Move{tp, p.Replicas, p.Adding, p.Removing})
 			}
 		}
 	}
@@ -87,7 +89,7 @@ func (c *Cluster) AskForMoves(ctx context.Context, controller meta.NodeID) (move
 		}
 		for _, p := range t.Partitions {
 			moves = append(moves, Move{
-				Partition{t.Topic, p.Partition},
+				ident.TopicPartition{Topic: t.Topic, Partition: p.Partition},
 				meta.ConvertIDs[meta.NodeID](p.Replicas), meta.ConvertIDs[meta.NodeID](p.AddingReplicas),
 				meta.ConvertIDs[meta.NodeID](p.RemovingReplicas),
 			})

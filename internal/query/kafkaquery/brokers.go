@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/obs"
@@ -74,9 +75,11 @@ func (c *Cluster) describeLogDirs(ctx context.Context, topics []kmsg.DescribeLog
 }
 
 // Sizes returns the size of each partition's largest replica.
-func (c *Cluster) Sizes(ctx context.Context, partitions []Partition) (map[Partition]int64, error) {
+func (c *Cluster) Sizes(
+	ctx context.Context, partitions []ident.TopicPartition,
+) (map[ident.TopicPartition]int64, error) {
 	byBroker, err := c.ReplicaSizes(ctx, partitions)
-	sizes := map[Partition]int64{}
+	sizes := map[ident.TopicPartition]int64{}
 	for _, replicas := range byBroker {
 		for p, size := range replicas {
 			sizes[p] = max(sizes[p], size)
@@ -86,13 +89,15 @@ func (c *Cluster) Sizes(ctx context.Context, partitions []Partition) (map[Partit
 }
 
 // Tiers returns the two tiers of those partitions that are tiered and whose leaders answer.
-func (c *Cluster) Tiers(ctx context.Context, partitions []Partition) map[Partition]tags.Tiers {
-	all := map[Partition]tags.Tiers{}
+func (c *Cluster) Tiers(
+	ctx context.Context, partitions []ident.TopicPartition,
+) map[ident.TopicPartition]tags.Tiers {
+	all := map[ident.TopicPartition]tags.Tiers{}
 	for _, b := range c.describeLogDirs(ctx, logDirsTopics(partitions)) {
 		for _, dir := range b.Dirs {
 			for _, t := range dir.Topics {
 				for _, p := range t.Partitions {
-					name := Partition{t.Topic, p.Partition}
+					name := ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}
 					if tiers, ok := tags.GetTiers(&p.UnknownTags); ok && c.leaderOf(name) == b.ID {
 						all[name] = tiers
 					}
@@ -103,12 +108,12 @@ func (c *Cluster) Tiers(ctx context.Context, partitions []Partition) map[Partiti
 	return all
 }
 
-func logDirsTopics(partitions []Partition) []kmsg.DescribeLogDirsRequestTopic {
+func logDirsTopics(partitions []ident.TopicPartition) []kmsg.DescribeLogDirsRequestTopic {
 	topics := []kmsg.DescribeLogDirsRequestTopic{}
 	for name, ofTopic := range groupBy(partitions, topicOf) {
 		t := kmsg.DescribeLogDirsRequestTopic{Topic: name}
 		for _, p := range ofTopic {
-			t.Partitions = append(t.Partitions, p.Index)
+			t.Partitions = append(t.Partitions, p.Partition)
 		}
 		topics = append(topics, t)
 	}
@@ -117,9 +122,9 @@ func logDirsTopics(partitions []Partition) []kmsg.DescribeLogDirsRequestTopic {
 
 // ReplicaSizes returns the sizes of some partitions' replicas, for each broker that answers.
 func (c *Cluster) ReplicaSizes(
-	ctx context.Context, partitions []Partition,
-) (map[meta.NodeID]map[Partition]int64, error) {
-	sizes := map[meta.NodeID]map[Partition]int64{}
+	ctx context.Context, partitions []ident.TopicPartition,
+) (map[meta.NodeID]map[ident.TopicPartition]int64, error) {
+	sizes := map[meta.NodeID]map[ident.TopicPartition]int64{}
 	var errs []error
 	for _, b := range c.describeLogDirs(ctx, logDirsTopics(partitions)) {
 		if b.Err != nil {
@@ -128,7 +133,7 @@ func (c *Cluster) ReplicaSizes(
 		if b.Err != nil || b.Fenced {
 			continue
 		}
-		sizes[b.ID] = map[Partition]int64{}
+		sizes[b.ID] = map[ident.TopicPartition]int64{}
 		for p, size := range b.Replicas {
 			sizes[b.ID][p] = max(sizes[b.ID][p], size)
 		}
@@ -137,11 +142,11 @@ func (c *Cluster) ReplicaSizes(
 }
 
 // Replicas iterates over the broker's replicas and their sizes.
-func (b *Broker) Replicas(yield func(Partition, int64) bool) {
+func (b *Broker) Replicas(yield func(ident.TopicPartition, int64) bool) {
 	for _, dir := range b.Dirs {
 		for _, t := range dir.Topics {
 			for _, p := range t.Partitions {
-				if !yield(Partition{t.Topic, p.Partition}, p.Size) {
+				if !yield(ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}, p.Size) {
 					return
 				}
 			}

@@ -66,7 +66,7 @@ func (c *Cluster) ReadAges(ctx context.Context, groups []*Group) (first error) {
 			age, err := c.readAge(ctx, o)
 			g.Offsets[i].Age = age
 			if first == nil && err != nil {
-				first = fmt.Errorf("%s-%d: %w", o.Topic, o.Index, err)
+				first = fmt.Errorf("%s-%d: %w", o.Topic, o.Partition, err)
 			}
 		}
 	}
@@ -75,7 +75,7 @@ func (c *Cluster) ReadAges(ctx context.Context, groups []*Group) (first error) {
 
 func (c *Cluster) readAge(ctx context.Context, o Offset) (time.Duration, error) {
 	age, found := time.Duration(Unknown), false
-	next, err := c.ReadRecords(ctx, o.Partition, o.Next, func(r *Record) bool {
+	next, err := c.ReadRecords(ctx, o.TopicPartition, o.Next, func(r *Record) bool {
 		found = !r.Control && r.Outcome != Aborted
 		if found && r.Err == nil && r.Timestamp >= 0 {
 			age = max(0, time.Since(time.UnixMilli(r.Timestamp)).Round(time.Millisecond))

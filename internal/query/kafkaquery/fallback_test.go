@@ -11,6 +11,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/principal"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 )
@@ -38,7 +39,7 @@ func TestFallback_RemovesWhatIsDenied(t *testing.T) {
 	} {
 		req, resp := key.Request(), key.Response()
 		if key == kmsg.Fetch {
-			req = newFetch(Partition{"t", 0}, 0, 1)
+			req = newFetch(ident.TopicPartition{Topic: "t", Partition: 0}, 0, 1)
 		}
 		f := fallback{user: deniedUser("alice", "::1")}
 		err := f.call(req, resp, func() error { return json.Unmarshal([]byte(answer), resp) })

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/format/tags"
@@ -57,12 +58,12 @@ func (g *Group) AssignedTopics() map[string]bool {
 // Member is a member of a group.
 type Member struct {
 	ID, ClientID, Host string
-	Assigned           []Partition
+	Assigned           []ident.TopicPartition
 }
 
 func (m *Member) assign(topic string, indexes []int32) {
 	for _, i := range indexes {
-		m.Assigned = append(m.Assigned, Partition{topic, i})
+		m.Assigned = append(m.Assigned, ident.TopicPartition{Topic: topic, Partition: i})
 	}
 }
 
@@ -119,7 +120,7 @@ func (c *Cluster) GroupByName(name, groupType string) *Group {
 	g := &Group{Name: name, Type: groupType, Coordinator: meta.NoNode, OffsetCount: Unknown}
 	if offsets := c.Image().Topic(meta.OffsetsTopic); offsets != nil && len(offsets.Partitions) > 0 {
 		index := record.Coordinator(name, int32(len(offsets.Partitions)))
-		g.Coordinator = c.leaderOf(Partition{meta.OffsetsTopic, index})
+		g.Coordinator = c.leaderOf(ident.TopicPartition{Topic: meta.OffsetsTopic, Partition: index})
 	}
 	return g
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/tags"
 )
 
@@ -25,7 +26,7 @@ var errTooManyOffsets = fmt.Errorf("the lag of some groups is left out, because 
 
 // Offset is a group's position in one partition.
 type Offset struct {
-	Partition
+	ident.TopicPartition
 	Committed int64         // for a share group, its start offset; Unknown without a commit
 	Next      int64         // where the lag begins: Committed, or else the log's start; may be Unknown
 	End       int64         // the high watermark, or Unknown
@@ -95,15 +96,20 @@ func (c *Cluster) addLag(ctx context.Context, groups []*Group, topic string, bou
 
 // logBounds holds the starts and ends that have been read since some groups' commits were. All of those
 // groups can be compared with them.
-type logBounds struct{ starts, ends map[Partition]int64 }
+type logBounds struct {
+	starts, ends map[ident.TopicPartition]int64
+}
 
-func newLogBounds() logBounds { return logBounds{map[Partition]int64{}, map[Partition]int64{}} }
+func newLogBounds() logBounds {
+	return logBounds{map[ident.TopicPartition]int64{}, map[ident.TopicPartition]int64{}}
+}
 
 // addMissing reads the offset at a time for those of the partitions that known lacks.
 func (c *Cluster) addMissing(
-	ctx context.Context, known map[Partition]int64, partitions map[Partition]bool, timestamp int64,
+	ctx context.Context, known map[ident.TopicPartition]int64, partitions map[ident.TopicPartition]bool,
+	timestamp int64,
 ) error {
-	missing := slices.DeleteFunc(slices.Collect(maps.Keys(partitions)), func(p Partition) bool {
+	missing := slices.DeleteFunc(slices.Collect(maps.Keys(partitions)), func(p ident.TopicPartition) bool {
 		_, isKnown := known[p]
 		return isKnown
 	})
@@ -114,13 +120,13 @@ func (c *Cluster) addMissing(
 
 // compareWithEnds sorts the groups' offsets, and fills in the end and the lag of each.
 func (c *Cluster) compareWithEnds(ctx context.Context, groups []*Group, bounds logBounds) error {
-	partitions, uncommitted := map[Partition]bool{}, map[Partition]bool{}
+	partitions, uncommitted := map[ident.TopicPartition]bool{}, map[ident.TopicPartition]bool{}
 	for _, g := range groups {
-		slices.SortFunc(g.Offsets, func(a, b Offset) int { return a.Compare(b.Partition) })
+		slices.SortFunc(g.Offsets, func(a, b Offset) int { return a.Compare(b.TopicPartition) })
 		for _, o := range g.Offsets {
-			partitions[o.Partition] = true
+			partitions[o.TopicPartition] = true
 			if !o.HasCommit() {
-				uncommitted[o.Partition] = true
+				uncommitted[o.TopicPartition] = true
 			}
 		}
 	}
@@ -129,10 +135,10 @@ func (c *Cluster) compareWithEnds(ctx context.Context, groups []*Group, bounds l
 	for _, g := range groups {
 		for i := range g.Offsets {
 			o := &g.Offsets[i]
-			if start, known := bounds.starts[o.Partition]; known && !o.HasCommit() {
+			if start, known := bounds.starts[o.TopicPartition]; known && !o.HasCommit() {
 				o.Next = start
 			}
-			end, known := bounds.ends[o.Partition]
+			end, known := bounds.ends[o.TopicPartition]
 			if !known {
 				continue
 			}
@@ -160,9 +166,9 @@ func addUncommitted(img *meta.Image, groups []*Group, visible func(topic string)
 		if g.Type == Share || !g.OffsetsKnown {
 			continue
 		}
-		committed := make(map[Partition]bool, len(g.Offsets))
+		committed := make(map[ident.TopicPartition]bool, len(g.Offsets))
 		for _, o := range g.Offsets {
-			committed[o.Partition] = true
+			committed[o.TopicPartition] = true
 		}
 		for name, commits := range g.commitsByTopic() {
 			t := img.Topic(name)
@@ -175,7 +181,7 @@ func addUncommitted(img *meta.Image, groups []*Group, visible func(topic string)
 			}
 			total += len(t.Partitions) - commits
 			for i := range t.Partitions {
-				if p := (Partition{name, int32(i)}); !committed[p] {
+				if p := (ident.TopicPartition{Topic: name, Partition: int32(i)}); !committed[p] {
 					g.addOffset(p, Unknown, Unknown)
 				}
 			}
@@ -216,8 +222,8 @@ func (c *Cluster) loadCommitted(ctx context.Context, groups []*Group) error {
 	})
 }
 
-func (g *Group) addOffset(p Partition, committed, lag int64) {
-	o := Offset{Partition: p, Committed: committed, Next: committed, End: Unknown, Lag: lag, Age: Unknown}
+func (g *Group) addOffset(p ident.TopicPartition, committed, lag int64) {
+	o := Offset{TopicPartition: p, Committed: committed, Next: committed, End: Unknown, Lag: lag, Age: Unknown}
 	g.Offsets = append(g.Offsets, o)
 }
 
@@ -243,7 +249,7 @@ func (b *groupBatch) fetchOffsets(ctx context.Context) error {
 		for _, t := range fetched.Topics {
 			for _, p := range t.Partitions {
 				g.OffsetsKnown = !b.failed(p.ErrorCode) && g.OffsetsKnown
-				g.addOffset(Partition{t.Topic, p.Partition}, p.Offset, Unknown)
+				g.addOffset(ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}, p.Offset, Unknown)
 				g.Offsets[len(g.Offsets)-1].History = historyIn(&p.UnknownTags)
 			}
 		}
@@ -281,7 +287,8 @@ func (b *groupBatch) fetchShareOffsets(ctx context.Context) error {
 		for _, t := range fetched.Topics {
 			for _, p := range t.Partitions {
 				g.OffsetsKnown = !b.failed(p.ErrorCode) && g.OffsetsKnown
-				g.addOffset(Partition{t.Topic, p.Partition}, p.StartOffset, max(p.Lag, Unknown))
+				tp := ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}
+				g.addOffset(tp, p.StartOffset, max(p.Lag, Unknown))
 			}
 		}
 	}
@@ -291,12 +298,12 @@ func (b *groupBatch) fetchShareOffsets(ctx context.Context) error {
 // LoadAges fills in the lag in time, after LoadLag. It stays Unknown where an Apache broker leads.
 func (c *Cluster) LoadAges(ctx context.Context, groups []*Group) error {
 	var lagging []*Offset
-	wanted := map[Partition][]int64{}
+	wanted := map[ident.TopicPartition][]int64{}
 	for _, g := range groups {
 		for i, o := range g.Offsets {
 			if o.Lag > 0 {
 				lagging = append(lagging, &g.Offsets[i])
-				wanted[o.Partition] = append(wanted[o.Partition], o.Next)
+				wanted[o.TopicPartition] = append(wanted[o.TopicPartition], o.Next)
 			}
 		}
 	}
@@ -306,13 +313,13 @@ func (c *Cluster) LoadAges(ctx context.Context, groups []*Group) error {
 	}
 	now := time.Now()
 	answers, err := c.listOffsets(ctx, slices.Collect(maps.Keys(wanted)), Latest, wanted)
-	times := make(map[Partition][]int64, len(answers))
+	times := make(map[ident.TopicPartition][]int64, len(answers))
 	for p, answer := range answers {
 		times[p], _ = tags.Get(&answer.UnknownTags, tags.RecordTimes)
 	}
 	for _, o := range lagging {
-		i, _ := slices.BinarySearch(wanted[o.Partition], o.Next)
-		switch known := times[o.Partition]; {
+		i, _ := slices.BinarySearch(wanted[o.TopicPartition], o.Next)
+		switch known := times[o.TopicPartition]; {
 		case i >= len(known):
 		case known[i] == tags.NoRecord:
 			o.Age = 0

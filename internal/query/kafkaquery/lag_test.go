@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
@@ -25,7 +26,7 @@ func TestUncommittedPartitionsAreBounded(t *testing.T) {
 		groups = append(groups, &Group{Type: Classic, OffsetsKnown: true})
 	}
 	for _, g := range groups {
-		g.addOffset(Partition{"t", 0}, 1, Unknown)
+		g.addOffset(ident.TopicPartition{Topic: "t", Partition: 0}, 1, Unknown)
 	}
 	if err := addUncommitted(img, groups, func(string) bool { return true }); !errors.Is(err, errTooManyOffsets) {
 		t.Errorf("got error %v", err)

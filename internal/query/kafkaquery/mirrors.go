@@ -10,6 +10,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
 	"github.com/kalda/kalda/internal/peer/request"
@@ -24,7 +25,7 @@ const (
 	usualStatusBytes   = 256
 )
 
-var statusPartition = Partition{mirrorlog.Topic, mirrorlog.StatusPartition}
+var statusPartition = ident.TopicPartition{Topic: mirrorlog.Topic, Partition: mirrorlog.StatusPartition}
 
 // LoadMirrorStatus is ReadMirrorStatus in this cluster.
 func (c *Cluster) LoadMirrorStatus(ctx context.Context, mirrors []*health.Mirror) error {
@@ -98,7 +99,8 @@ func (s *statusSearch) run(ctx context.Context) error {
 }
 
 func (s *statusSearch) offset(ctx context.Context, timestamp int64) (int64, error) {
-	offset, err := request.Leader(s.leader, statusPartition.Topic, statusPartition.Index).Offset(ctx, timestamp)
+	leader := request.Leader(s.leader, statusPartition.Topic, statusPartition.Partition)
+	offset, err := leader.Offset(ctx, timestamp)
 	return int64(offset), err
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
@@ -36,7 +37,7 @@ type Record struct {
 // consumer gets them, until visit returns false. A record is valid only during the call. next is the offset
 // to continue at.
 func (c *Cluster) ReadRecords(
-	ctx context.Context, p Partition, from int64, visit func(*Record) bool,
+	ctx context.Context, p ident.TopicPartition, from int64, visit func(*Record) bool,
 ) (next int64, err error) {
 	codec := &batch.Decompressor{MaxBytes: maxDecompressed, Gate: c.pool.gate}
 	r := recordReader{next: from, end: math.MaxInt64, visit: visit, codec: codec}
@@ -67,7 +68,9 @@ var (
 
 // awaitRemote repeats a fetch of a tiered topic that brings no records although there are some. For other
 // topics such an answer means that compaction has removed them.
-func (c *Cluster) awaitRemote(p Partition, offset int64, fetch func() (fetched, error)) (fetched, error) {
+func (c *Cluster) awaitRemote(
+	p ident.TopicPartition, offset int64, fetch func() (fetched, error),
+) (fetched, error) {
 	for range remoteAttempts {
 		f, err := fetch()
 		switch {
@@ -82,9 +85,9 @@ func (c *Cluster) awaitRemote(p Partition, offset int64, fetch func() (fetched, 
 	return fetched{}, errRemoteSlow
 }
 
-func newFetch(p Partition, offset int64, maxBytes int32) *kmsg.FetchRequest {
+func newFetch(p ident.TopicPartition, offset int64, maxBytes int32) *kmsg.FetchRequest {
 	ask := kmsg.NewFetchRequestTopicPartition()
-	ask.Partition, ask.FetchOffset, ask.PartitionMaxBytes = p.Index, offset, maxBytes
+	ask.Partition, ask.FetchOffset, ask.PartitionMaxBytes = p.Partition, offset, maxBytes
 	req := kmsg.NewPtrFetchRequest()
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: p.Topic, Partitions: []kmsg.FetchRequestTopicPartition{ask}}}
 	return req

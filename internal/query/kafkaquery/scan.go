@@ -10,12 +10,13 @@ import (
 	"github.com/kalda/kalda/internal/core/memory"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 // Range is the offsets of a partition from Start up to, but without, End.
 type Range struct {
-	Partition
+	ident.TopicPartition
 	Start, End int64
 }
 
@@ -33,7 +34,7 @@ type Scan struct {
 	Bytes, Records int64 // read so far; bytes as stored
 	Limited        bool  // the context or MaxBytes ended the scan
 
-	fetch func(ctx context.Context, p Partition, offset int64, maxBytes int32) (fetched, error)
+	fetch func(ctx context.Context, p ident.TopicPartition, offset int64, maxBytes int32) (fetched, error)
 	close func()
 	codec batch.Decompressor
 	errs  []error
@@ -81,22 +82,22 @@ func (s *Scan) Err() error { return errors.Join(s.denied, errors.Join(s.errs...)
 
 // Oldest calls visit for the records of one partition after the other, in the order of their offsets, until
 // visit returns false. A record is valid only during the call.
-func (s *Scan) Oldest(ctx context.Context, visit func(Partition, *Record) bool) {
+func (s *Scan) Oldest(ctx context.Context, visit func(ident.TopicPartition, *Record) bool) {
 	for i := range s.Ranges {
 		r := &s.Ranges[i]
-		reader := s.newReader(*r, func(rec *Record) bool { return visit(r.Partition, rec) })
+		reader := s.newReader(*r, func(rec *Record) bool { return visit(r.TopicPartition, rec) })
 		for r.Start < r.End {
 			s.Limited = s.Limited || s.Bytes >= s.MaxBytes
 			if s.Limited {
 				return
 			}
-			err := s.readOnce(ctx, r.Partition, reader, fetchBytes)
+			err := s.readOnce(ctx, r.TopicPartition, reader, fetchBytes)
 			r.Start = reader.next
 			if reader.stopped {
 				return
 			}
 			if err != nil {
-				s.recordFailure(ctx, r.Partition, err)
+				s.recordFailure(ctx, r.TopicPartition, err)
 				break
 			}
 		}
@@ -110,20 +111,20 @@ func (s *Scan) newReader(r Range, visit func(*Record) bool) *recordReader {
 	}}
 }
 
-func (s *Scan) recordFailure(ctx context.Context, p Partition, err error) {
+func (s *Scan) recordFailure(ctx context.Context, p ident.TopicPartition, err error) {
 	if ctx.Err() != nil {
 		s.Limited = true
 		return
 	}
 	if s.denied == nil {
-		s.errs = append(s.errs, fmt.Errorf("partition %d: %w", p.Index, err))
+		s.errs = append(s.errs, fmt.Errorf("partition %d: %w", p.Partition, err))
 	}
 }
 
 var errNoProgress = errors.New("the leader sent no records")
 
 // readOnce fetches at the reader's position and passes the records to it.
-func (s *Scan) readOnce(ctx context.Context, p Partition, r *recordReader, maxBytes int32) error {
+func (s *Scan) readOnce(ctx context.Context, p ident.TopicPartition, r *recordReader, maxBytes int32) error {
 	if s.denied == nil && s.Check != nil {
 		s.denied = s.Check()
 	}
@@ -173,7 +174,9 @@ type scanFetcher struct {
 	failed  map[meta.NodeID]error // so that a silent broker costs one timeout, not one for each partition
 }
 
-func (f *scanFetcher) fetch(ctx context.Context, p Partition, offset int64, maxBytes int32) (fetched, error) {
+func (f *scanFetcher) fetch(
+	ctx context.Context, p ident.TopicPartition, offset int64, maxBytes int32,
+) (fetched, error) {
 	leader := f.cluster.leaderOf(p)
 	if err := f.failed[leader]; err != nil {
 		return fetched{}, err

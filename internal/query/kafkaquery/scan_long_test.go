@@ -8,6 +8,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 func byOffset(a, b position) int {
@@ -27,7 +29,7 @@ func TestRepeatedScansFindEachMatchOnce(t *testing.T) {
 			s := l.scan(1 + random.Int64N(100_000))
 			l.broken = map[int32]bool{random.Int32N(8): true}
 			ctx, cancel := context.WithCancel(t.Context())
-			keep := func(p Partition, rec *Record) (position, bool) {
+			keep := func(p ident.TopicPartition, rec *Record) (position, bool) {
 				if random.IntN(500) == 0 {
 					cancel()
 				}
@@ -36,7 +38,7 @@ func TestRepeatedScansFindEachMatchOnce(t *testing.T) {
 			if seed%2 == 0 {
 				got = append(got, Newest(ctx, s, 20, keep)...)
 			} else {
-				s.Oldest(ctx, func(p Partition, rec *Record) bool {
+				s.Oldest(ctx, func(p ident.TopicPartition, rec *Record) bool {
 					if at, ok := keep(p, rec); ok {
 						got = append(got, at)
 					}

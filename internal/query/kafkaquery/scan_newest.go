@@ -5,6 +5,8 @@ import (
 	"context"
 	"math"
 	"slices"
+
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // A log can only be read forward. So Newest reads each partition in windows, each of which ends where the
@@ -41,7 +43,9 @@ type backwardReader[T any] struct {
 // It always reads on in the partition whose unread records seem newest, and ends when none can be newer than
 // the hits. Timestamps decide only between partitions: within one, a lower offset counts as older. So the
 // hits of a partition are always all its matches from some offset on, which becomes the End of its range.
-func Newest[T any](ctx context.Context, s *Scan, count int, keep func(Partition, *Record) (T, bool)) []T {
+func Newest[T any](
+	ctx context.Context, s *Scan, count int, keep func(ident.TopicPartition, *Record) (T, bool),
+) []T {
 	window := int64(count)
 	if s.isBrief && 2*len(s.Ranges) >= count {
 		window = sampleWindow
@@ -63,7 +67,7 @@ func Newest[T any](ctx context.Context, s *Scan, count int, keep func(Partition,
 		end, records, before := next.End, s.Records, len(next.hits)
 		if err := next.readWindow(ctx, s, count, keep); err != nil {
 			next.closed = true
-			s.recordFailure(ctx, next.Partition, err)
+			s.recordFailure(ctx, next.TopicPartition, err)
 		}
 		advanced = advanced || next.End < end && s.Records > records
 		for found += len(next.hits) - before; found > count; found-- {
@@ -107,19 +111,19 @@ func oldestHit[T any](readers []*backwardReader[T]) (oldest *backwardReader[T]) 
 // more than the scan's limit leaves, it only shrinks the window. It keeps count+1 hits at most: the extra one
 // makes Newest give a hit back, which raises End above those that were dropped here.
 func (b *backwardReader[T]) readWindow(
-	ctx context.Context, s *Scan, count int, keep func(Partition, *Record) (T, bool),
+	ctx context.Context, s *Scan, count int, keep func(ident.TopicPartition, *Record) (T, bool),
 ) error {
 	if b.bytesPerOffset > 0 {
 		b.window = int64(max(1, min(float64(b.window), float64(s.MaxBytes-s.Bytes)/b.bytesPerOffset)))
 	}
 	var hits []hit[T]
 	start, frontier, seen := max(b.Start, b.End-b.window), int64(math.MinInt64), 0
-	r := s.newReader(Range{b.Partition, start, b.End}, func(rec *Record) bool {
+	r := s.newReader(Range{b.TopicPartition, start, b.End}, func(rec *Record) bool {
 		seen++
 		if seen <= frontierRecords {
 			start, frontier = min(start, rec.Offset), max(frontier, rec.Timestamp)
 		}
-		if item, ok := keep(b.Partition, rec); ok {
+		if item, ok := keep(b.TopicPartition, rec); ok {
 			hits = append(hits[max(0, len(hits)-count):], hit[T]{rec.Offset, rec.Timestamp, item})
 		}
 		return true
@@ -136,7 +140,7 @@ func (b *backwardReader[T]) readWindow(
 		if b.bytesPerOffset > 0 {
 			size = min(fetchBytes, expected+firstFetchBytes/8)
 		}
-		if err := s.readOnce(ctx, b.Partition, r, int32(size)); err != nil {
+		if err := s.readOnce(ctx, b.TopicPartition, r, int32(size)); err != nil {
 			return err
 		}
 		b.bytesPerOffset = float64(r.bytes) / float64(max(1, r.next-start))

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 type position struct {
@@ -50,7 +51,7 @@ func newFakeLogs(t *testing.T, random *rand.Rand, ordered bool) *fakeLogs {
 			l.add(t, p, offset, records)
 			offset += int64(2*len(records)) - 1
 		}
-		r := Range{Partition{"t", p}, random.Int64N(9), max(0, offset+5-random.Int64N(10))}
+		r := Range{ident.TopicPartition{Topic: "t", Partition: p}, random.Int64N(9), max(0, offset+5-random.Int64N(10))}
 		l.ranges = append(l.ranges, r)
 		outside := func(m position) bool { return m.offset < r.Start || m.offset >= r.End }
 		l.matches = append(l.matches, slices.DeleteFunc(matches, outside)...)
@@ -66,12 +67,12 @@ func (l *fakeLogs) add(t *testing.T, p int32, offset int64, records []batch.Reco
 	l.batches[p] = append(l.batches[p], b)
 }
 
-func (l *fakeLogs) fetch(ctx context.Context, p Partition, offset int64, maxBytes int32) (fetched, error) {
+func (l *fakeLogs) fetch(ctx context.Context, p ident.TopicPartition, offset int64, maxBytes int32) (fetched, error) {
 	f := fetched{highWatermark: math.MaxInt64}
-	if l.broken[p.Index] {
+	if l.broken[p.Partition] {
 		return f, errors.New("broken")
 	}
-	for _, b := range l.batches[p.Index] {
+	for _, b := range l.batches[p.Partition] {
 		room := int(maxBytes) - len(f.batches)
 		switch {
 		case int64(b.LastOffset()) < offset:
@@ -88,8 +89,8 @@ func (l *fakeLogs) scan(maxBytes int64) *Scan {
 	return &Scan{Ranges: l.ranges, MaxBytes: maxBytes, fetch: l.fetch}
 }
 
-func keepKeyed(p Partition, rec *Record) (position, bool) {
-	return position{p.Index, rec.Offset, rec.Timestamp}, rec.Key != nil
+func keepKeyed(p ident.TopicPartition, rec *Record) (position, bool) {
+	return position{p.Partition, rec.Offset, rec.Timestamp}, rec.Key != nil
 }
 
 func TestPagesOfOrderedLogsAreNewestFirst(t *testing.T) {
@@ -105,7 +106,7 @@ func TestPagesOfOrderedLogsAreNewestFirst(t *testing.T) {
 }
 
 func TestWindowShrinksForLargeRecords(t *testing.T) {
-	l := &fakeLogs{batches: map[int32][]batch.View{}, ranges: []Range{{Partition{"t", 0}, 0, 40}}}
+	l := &fakeLogs{batches: map[int32][]batch.View{}, ranges: []Range{{ident.TopicPartition{Topic: "t", Partition: 0}, 0, 40}}}
 	for offset := range int64(40) {
 		l.add(t, 0, offset, []batch.Record{{Key: []byte("k"), Value: make([]byte, 1<<20)}})
 	}
@@ -124,8 +125,8 @@ func TestEmptyFetch(t *testing.T) {
 		"compacted to the end":   {[]fetched{{highWatermark: 5}}, 0},
 		"a new leader is behind": {[]fetched{{highWatermark: 4}}, 5},
 	} {
-		s := &Scan{Ranges: []Range{{Partition{"t", 0}, 0, 5}}, MaxBytes: 1}
-		s.fetch = func(context.Context, Partition, int64, int32) (f fetched, _ error) {
+		s := &Scan{Ranges: []Range{{ident.TopicPartition{Topic: "t", Partition: 0}, 0, 5}}, MaxBytes: 1}
+		s.fetch = func(context.Context, ident.TopicPartition, int64, int32) (f fetched, _ error) {
 			f, c.answers = c.answers[0], c.answers[1:]
 			return f, nil
 		}
@@ -153,7 +154,7 @@ func TestThrottledFetchIsRepeated(t *testing.T) {
 func TestNewestStopsNearItsByteLimit(t *testing.T) {
 	const limit, records = 1 << 20, 52
 	for _, size := range []int{30 << 10, 300 << 10, 950 << 10} {
-		l := &fakeLogs{batches: map[int32][]batch.View{}, ranges: []Range{{Partition{"t", 0}, 0, records}}}
+		l := &fakeLogs{batches: map[int32][]batch.View{}, ranges: []Range{{ident.TopicPartition{Topic: "t", Partition: 0}, 0, records}}}
 		for offset := range int64(records) {
 			l.add(t, 0, offset, []batch.Record{{Value: make([]byte, size)}})
 		}
@@ -173,12 +174,12 @@ func TestBriefPagesOfManyPartitionsAreNewestFirst(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 2))
 		l := &fakeLogs{batches: map[int32][]batch.View{}}
 		for p := range int32(40) {
-			l.ranges = append(l.ranges, Range{Partition: Partition{"t", p}})
+			l.ranges = append(l.ranges, Range{TopicPartition: ident.TopicPartition{Topic: "t", Partition: p}})
 		}
 		for now := range int64(500) {
 			r := &l.ranges[random.IntN(1+random.IntN(len(l.ranges)))] // Low partitions get more records.
-			l.add(t, r.Index, r.End, []batch.Record{{Key: []byte("k"), TimestampDelta: now}})
-			l.matches = slices.Insert(l.matches, 0, position{r.Index, r.End, now})
+			l.add(t, r.Partition, r.End, []batch.Record{{Key: []byte("k"), TimestampDelta: now}})
+			l.matches = slices.Insert(l.matches, 0, position{r.Partition, r.End, now})
 			r.End++
 		}
 		for want := range slices.Chunk(l.matches, 50) {

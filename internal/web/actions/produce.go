@@ -11,6 +11,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/query/kafkaquery"
 )
@@ -23,7 +24,7 @@ const maxHeaders = 10_000
 
 // Position is where a record is.
 type Position struct {
-	kafkaquery.Partition
+	ident.TopicPartition
 	Offset int64
 }
 
@@ -37,7 +38,7 @@ func Produce(
 	if t.Partition(partition) == nil {
 		return at, invalid("The partition must be a number from 0 to %d.", len(t.Partitions)-1)
 	}
-	at.Partition = kafkaquery.Partition{Topic: t.Name, Index: partition}
+	at.TopicPartition = ident.TopicPartition{Topic: t.Name, Partition: partition}
 	header := batch.MetaWithoutProducer(0, -1, time.Now().UnixMilli())
 	// A record that is resent may have fitted the topic's limit only because its producer compressed it.
 	for _, header.Codec = range []batch.Codec{batch.None, batch.Gzip} {
@@ -79,8 +80,8 @@ func produceBatch(
 func Copy(
 	ctx context.Context, c *kafkaquery.Cluster, at Position, accepted kafkaquery.Outcome,
 ) (copied batch.Record, err error) {
-	refusal := conflict("Partition %d of %s has no record at offset %d.", at.Index, at.Topic, at.Offset)
-	_, err = c.ReadRecords(ctx, at.Partition, at.Offset, func(rec *kafkaquery.Record) bool {
+	refusal := conflict("Partition %d of %s has no record at offset %d.", at.Partition, at.Topic, at.Offset)
+	_, err = c.ReadRecords(ctx, at.TopicPartition, at.Offset, func(rec *kafkaquery.Record) bool {
 		switch {
 		case rec.Err != nil:
 			refusal = rec.Err

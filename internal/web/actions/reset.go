@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/query/kafkaquery"
 )
@@ -52,15 +53,15 @@ func Reset(ctx context.Context, c *kafkaquery.Cluster, g *kafkaquery.Group, plan
 }
 
 func (p Plan) checkCurrent(ctx context.Context, c *kafkaquery.Cluster, g *kafkaquery.Group) error {
-	committed := make(map[kafkaquery.Partition]int64, len(g.Offsets))
+	committed := make(map[ident.TopicPartition]int64, len(g.Offsets))
 	for _, o := range g.Offsets {
-		committed[o.Partition] = o.Committed
+		committed[o.TopicPartition] = o.Committed
 	}
 	for _, m := range p {
 		t := c.Image().Topic(m.Topic)
-		offset, known := committed[m.Partition]
+		offset, known := committed[m.TopicPartition]
 		if t == nil || t.ID.String() != m.TopicID || !known || offset != m.From {
-			return conflict("The group's offset in partition %d of %s has changed since the preview. Nothing was reset.", m.Index, m.Topic)
+			return conflict("The group's offset in partition %d of %s has changed since the preview. Nothing was reset.", m.Partition, m.Topic)
 		}
 	}
 	if err := p.loadLogs(ctx, c); err != nil {
@@ -68,7 +69,7 @@ func (p Plan) checkCurrent(ctx context.Context, c *kafkaquery.Cluster, g *kafkaq
 	}
 	for _, m := range p {
 		if m.To < m.Start || m.To > m.End { // The consumer would follow its auto.offset.reset.
-			return conflict("Partition %d of %s no longer has offset %d. Nothing was reset.", m.Index, m.Topic, m.To)
+			return conflict("Partition %d of %s no longer has offset %d. Nothing was reset.", m.Partition, m.Topic, m.To)
 		}
 	}
 	return nil
@@ -82,7 +83,7 @@ func (p Plan) commitRequest(group string) kmsg.Request {
 			req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: m.Topic})
 		}
 		commit := kmsg.NewOffsetCommitRequestTopicPartition()
-		commit.Partition, commit.Offset = m.Index, m.To
+		commit.Partition, commit.Offset = m.Partition, m.To
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, commit)
 	}
@@ -95,7 +96,7 @@ func (p Plan) shareRequest(group string) kmsg.Request {
 		if i == 0 || m.Topic != p[i-1].Topic {
 			req.Topics = append(req.Topics, kmsg.AlterShareGroupOffsetsRequestTopic{Topic: m.Topic})
 		}
-		start := kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: m.Index, StartOffset: m.To}
+		start := kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: m.Partition, StartOffset: m.To}
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, start)
 	}

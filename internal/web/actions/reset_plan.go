@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/query/kafkaquery"
 )
 
@@ -33,7 +34,7 @@ type Target struct {
 
 // Move is the change of one partition's committed offset.
 type Move struct {
-	kafkaquery.Partition
+	ident.TopicPartition
 	TopicID    string
 	From, To   int64 // From is Unknown without a commit
 	Start, End int64 // of the log; not part of a plan's text
@@ -49,7 +50,7 @@ func PlanReset(ctx context.Context, c *kafkaquery.Cluster, of []kafkaquery.Offse
 	for _, o := range of {
 		t := c.Image().Topic(o.Topic)
 		if t != nil && (o.HasCommit() || to.Method != ByShift) {
-			plan = append(plan, Move{Partition: o.Partition, TopicID: t.ID.String(), From: o.Committed})
+			plan = append(plan, Move{TopicPartition: o.TopicPartition, TopicID: t.ID.String(), From: o.Committed})
 		}
 	}
 	if len(plan) == 0 || len(plan) > maxMoves {
@@ -57,7 +58,7 @@ func PlanReset(ctx context.Context, c *kafkaquery.Cluster, of []kafkaquery.Offse
 	}
 	// The ends come first. Then no record below them can be newer than a lookup by time that found nothing.
 	err := plan.loadLogs(ctx, c)
-	var byTime map[kafkaquery.Partition]int64
+	var byTime map[ident.TopicPartition]int64
 	if err == nil && to.Method == ToTime {
 		byTime, err = plan.offsetsAt(ctx, c, max(0, to.Value))
 	}
@@ -65,7 +66,7 @@ func PlanReset(ctx context.Context, c *kafkaquery.Cluster, of []kafkaquery.Offse
 		return nil, err
 	}
 	for i, m := range plan {
-		plan[i].To = to.offsetFor(m, byTime[m.Partition])
+		plan[i].To = to.offsetFor(m, byTime[m.TopicPartition])
 	}
 	return plan, nil
 }
@@ -90,17 +91,17 @@ func (p Plan) loadLogs(ctx context.Context, c *kafkaquery.Cluster) error {
 	starts, startErr := p.offsetsAt(ctx, c, kafkaquery.Earliest)
 	ends, endErr := p.offsetsAt(ctx, c, kafkaquery.Latest)
 	for i, m := range p {
-		p[i].Start, p[i].End = starts[m.Partition], ends[m.Partition]
+		p[i].Start, p[i].End = starts[m.TopicPartition], ends[m.TopicPartition]
 	}
 	return cmp.Or(startErr, endErr)
 }
 
 func (p Plan) offsetsAt(
 	ctx context.Context, c *kafkaquery.Cluster, timestamp int64,
-) (map[kafkaquery.Partition]int64, error) {
-	partitions := make([]kafkaquery.Partition, len(p))
+) (map[ident.TopicPartition]int64, error) {
+	partitions := make([]ident.TopicPartition, len(p))
 	for i, m := range p {
-		partitions[i] = m.Partition
+		partitions[i] = m.TopicPartition
 	}
 	offsets, err := c.Offsets(ctx, partitions, timestamp)
 	if err == nil && len(offsets) < len(p) {
@@ -113,7 +114,7 @@ func (p Plan) offsetsAt(
 func (p Plan) Encode() string {
 	moves := make([]string, len(p))
 	for i, m := range p {
-		moves[i] = fmt.Sprintf("%s %s %d %d %d", m.Topic, m.TopicID, m.Index, m.From, m.To)
+		moves[i] = fmt.Sprintf("%s %s %d %d %d", m.Topic, m.TopicID, m.Partition, m.From, m.To)
 	}
 	return strings.Join(moves, ",")
 }
@@ -122,8 +123,8 @@ func (p Plan) Encode() string {
 func DecodePlan(text string) (plan Plan, err error) {
 	for move := range strings.SplitSeq(text, ",") {
 		var m Move
-		_, err := fmt.Sscanf(move, "%s %s %d %d %d", &m.Topic, &m.TopicID, &m.Index, &m.From, &m.To)
-		inOrder := len(plan) == 0 || plan[len(plan)-1].Compare(m.Partition) < 0
+		_, err := fmt.Sscanf(move, "%s %s %d %d %d", &m.Topic, &m.TopicID, &m.Partition, &m.From, &m.To)
+		inOrder := len(plan) == 0 || plan[len(plan)-1].Compare(m.TopicPartition) < 0
 		if err != nil || !inOrder || len(plan) == maxMoves {
 			return nil, invalid("The previewed offsets are malformed.")
 		}
@@ -136,7 +137,7 @@ func DecodePlan(text string) (plan Plan, err error) {
 func (p Plan) String() string {
 	moves := make([]string, len(p))
 	for i, m := range p {
-		moves[i] = fmt.Sprintf("%s-%d:%d->%d", m.Topic, m.Index, m.From, m.To)
+		moves[i] = fmt.Sprintf("%s-%d:%d->%d", m.Topic, m.Partition, m.From, m.To)
 	}
 	return strings.Join(moves, " ")
 }

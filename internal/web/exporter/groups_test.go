@@ -95,7 +95,7 @@ func TestLagSeries_KeepsTheSlowestPartitionOfTheTopicsThatLagMost(t *testing.T) 
 		s := &lagSeries{limit: limit}
 		for i, age := range []time.Duration{1, 3, 2, 4} {
 			g := &kafkaquery.Group{Name: string(rune('a' + i)), Offsets: make([]kafkaquery.Offset, 3)}
-			g.Offsets[1].Index, g.Offsets[2].Index = 1, 2
+			g.Offsets[1].Partition, g.Offsets[2].Partition = 1, 2
 			g.Offsets[1].Age = age
 			s.add(g)
 		}

@@ -136,7 +136,7 @@ func (s *lagSeries) add(g *kafkaquery.Group) {
 }
 
 func newPartitionSeries(o kafkaquery.Offset) partitionSeries {
-	p := partitionSeries{index: o.Index}
+	p := partitionSeries{index: o.Partition}
 	for gauge, m := range offsetGauges {
 		p.values[gauge] = kafkaquery.Unknown
 		if m.covers(o) {

@@ -12,6 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/query/kafkaquery"
 )
 
@@ -58,14 +59,14 @@ type dirRow struct {
 }
 
 type replicaRow struct {
-	kafkaquery.Partition
+	ident.TopicPartition
 	Role status
 	Dir  string
 	Size int64
 }
 
 var replicaColumns = columns[replicaRow]{
-	"topic":     func(a, b replicaRow) int { return a.Compare(b.Partition) },
+	"topic":     func(a, b replicaRow) int { return a.Compare(b.TopicPartition) },
 	"role":      by(func(r replicaRow) string { return r.Role.Text }),
 	"directory": by(func(r replicaRow) string { return r.Dir }),
 	"size":      by(func(r replicaRow) int64 { return r.Size }),
@@ -95,8 +96,8 @@ func brokerPage(ctx context.Context, r *request) (any, error) {
 			if !slices.Contains(p.Replicas, b.ID) {
 				continue
 			}
-			name := kafkaquery.Partition{Topic: t.Name, Index: int32(i)}
-			row := cmp.Or(stored[name], replicaRow{Partition: name, Size: kafkaquery.Unknown})
+			name := ident.TopicPartition{Topic: t.Name, Partition: int32(i)}
+			row := cmp.Or(stored[name], replicaRow{TopicPartition: name, Size: kafkaquery.Unknown})
 			row.Role = replicaRole(p, b.ID)
 			rows = append(rows, row)
 		}
@@ -115,8 +116,8 @@ func brokerPage(ctx context.Context, r *request) (any, error) {
 }
 
 // addDirs adds the log directories, and returns the place and size of each replica.
-func (d *brokerDetail) addDirs(b *kafkaquery.Broker) map[kafkaquery.Partition]replicaRow {
-	stored := map[kafkaquery.Partition]replicaRow{}
+func (d *brokerDetail) addDirs(b *kafkaquery.Broker) map[ident.TopicPartition]replicaRow {
+	stored := map[ident.TopicPartition]replicaRow{}
 	for _, dir := range b.Dirs {
 		row := dirRow{Path: dir.Dir, Status: status{good, "online"}, Free: dir.UsableBytes, Total: dir.TotalBytes}
 		if dir.ErrorCode != 0 {
@@ -125,8 +126,8 @@ func (d *brokerDetail) addDirs(b *kafkaquery.Broker) map[kafkaquery.Partition]re
 		for _, t := range dir.Topics {
 			for _, p := range t.Partitions {
 				row.Replicas, row.Size = row.Replicas+1, row.Size+p.Size
-				if name := (kafkaquery.Partition{Topic: t.Topic, Index: p.Partition}); !p.IsFuture {
-					stored[name] = replicaRow{Partition: name, Dir: dir.Dir, Size: p.Size}
+				if name := (ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}); !p.IsFuture {
+					stored[name] = replicaRow{TopicPartition: name, Dir: dir.Dir, Size: p.Size}
 				}
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"unicode/utf8"
 
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/query/kafkaquery"
 )
 
@@ -34,7 +35,7 @@ func download(ctx context.Context, r *request) (any, error) {
 	}
 	w := lineWriter{bufio.NewWriterSize(r.response, lineChunk)}
 	asStored := r.Query.Get("stored") != "" // Unlike with raw, the filter still sees the decoded record.
-	scan.Oldest(ctx, func(p kafkaquery.Partition, rec *kafkaquery.Record) bool {
+	scan.Oldest(ctx, func(p ident.TopicPartition, rec *kafkaquery.Record) bool {
 		if !s.matches(ctx, rec) {
 			return true
 		}
@@ -70,8 +71,8 @@ const lineChunk = 32 << 10
 // checked.
 type lineWriter struct{ *bufio.Writer }
 
-func (w lineWriter) writeRecord(p kafkaquery.Partition, rec *kafkaquery.Record, key, value *part) error {
-	_, _ = fmt.Fprintf(w, `{"partition":%d,"offset":%d,"timestamp":%d,`, p.Index, rec.Offset, rec.Timestamp)
+func (w lineWriter) writeRecord(p ident.TopicPartition, rec *kafkaquery.Record, key, value *part) error {
+	_, _ = fmt.Fprintf(w, `{"partition":%d,"offset":%d,"timestamp":%d,`, p.Partition, rec.Offset, rec.Timestamp)
 	if rec.Transactional {
 		_, _ = fmt.Fprintf(w, `"transactional":true,"producer_id":%d,`, rec.ProducerID)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/query/kafkaquery"
 	"github.com/kalda/kalda/internal/web/actions"
 )
@@ -106,11 +107,11 @@ func (r *request) produceRecord(
 	if err != nil {
 		return o, err
 	}
-	o.Message = fmt.Sprintf("The record is at offset %s of partition %d.", formatNumber(at.Offset), at.Index)
-	o.Details = []any{"partition", at.Index, "offset", at.Offset, "tombstone", rec.Value == nil}
+	o.Message = fmt.Sprintf("The record is at offset %s of partition %d.", formatNumber(at.Offset), at.Partition)
+	o.Details = []any{"partition", at.Partition, "offset", at.Offset, "tombstone", rec.Value == nil}
 	o.Next = "topics/" + t.Name
 	if r.whyNoContents() == "" && r.User.May(acl.Read, acl.Topic, t.Name) {
-		o.Next += fmt.Sprintf("/records?partition=%d&offset=%d&single=1", at.Index, at.Offset)
+		o.Next += fmt.Sprintf("/records?partition=%d&offset=%d&single=1", at.Partition, at.Offset)
 	}
 	return o, nil
 }
@@ -132,7 +133,7 @@ func (r *request) original() (*original, error) {
 		return nil, refuse(http.StatusBadRequest, "The partition must be a number from 0 to %d.", len(t.Partitions)-1)
 	}
 	o := &original{TopicID: t.ID.String()}
-	o.Partition = kafkaquery.Partition{Topic: t.Name, Index: int32(index)}
+	o.TopicPartition = ident.TopicPartition{Topic: t.Name, Partition: int32(index)}
 	o.Offset, err = parseOffset(r.Query.Get("offset"))
 	return o, err
 }
@@ -143,10 +144,10 @@ func resendForm(ctx context.Context, r *request) (any, error) {
 		return nil, err
 	}
 	view := newRecordView(r, o.Topic)
-	_, err = r.cluster.ReadRecords(ctx, o.Partition, o.Offset, func(rec *kafkaquery.Record) bool {
+	_, err = r.cluster.ReadRecords(ctx, o.TopicPartition, o.Offset, func(rec *kafkaquery.Record) bool {
 		if rec.Offset == o.Offset {
 			view.load(rec)
-			o.Record = new(view.row(ctx, o.Partition, false))
+			o.Record = new(view.row(ctx, o.TopicPartition, false))
 		}
 		return false
 	})
@@ -174,11 +175,12 @@ func resend(ctx context.Context, r *request) (none actions.Outcome, err error) {
 	if err != nil {
 		return none, err
 	}
-	partition := o.Index
+	partition := o.Partition
 	if target.Name != o.Topic {
 		partition = actions.ByKey
 	}
 	outcome, err := r.produceRecord(ctx, target, partition, rec)
-	outcome.Details = append(outcome.Details, "original", fmt.Sprintf("%s-%d@%d", o.Topic, o.Index, o.Offset))
+	from := fmt.Sprintf("%s-%d@%d", o.Topic, o.Partition, o.Offset)
+	outcome.Details = append(outcome.Details, "original", from)
 	return outcome, err
 }

@@ -76,7 +76,7 @@ func planReset(ctx context.Context, r *request, offsets []kafkaquery.Offset) (ac
 	}
 	topic, partition := r.Query.Get("topic"), strings.TrimSpace(r.Query.Get("partition"))
 	offsets = slices.DeleteFunc(offsets, func(o kafkaquery.Offset) bool {
-		return topic != "" && o.Topic != topic || partition != "" && strconv.Itoa(int(o.Index)) != partition
+		return topic != "" && o.Topic != topic || partition != "" && strconv.Itoa(int(o.Partition)) != partition
 	})
 	plan, err := actions.PlanReset(ctx, r.cluster, offsets, target)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/query/kafkaquery"
 )
 
@@ -141,13 +142,13 @@ type groupDetail struct {
 	Group              groupRow
 	Charts             chartGroup
 	Offsets            []kafkaquery.Offset
-	Owners             map[kafkaquery.Partition]string // client ids
+	Owners             map[ident.TopicPartition]string // client ids
 	Members            []kafkaquery.Member
 	Pager, MemberPager pager
 }
 
 var offsetColumns = columns[kafkaquery.Offset]{
-	"topic":     func(a, b kafkaquery.Offset) int { return a.Compare(b.Partition) },
+	"topic":     func(a, b kafkaquery.Offset) int { return a.Compare(b.TopicPartition) },
 	"committed": by(func(o kafkaquery.Offset) int64 { return o.Committed }),
 	"end":       by(func(o kafkaquery.Offset) int64 { return o.End }),
 	"lag":       by(func(o kafkaquery.Offset) int64 { return o.Lag }),
@@ -184,7 +185,7 @@ func groupPage(ctx context.Context, r *request) (any, error) {
 	r.warn(r.cluster.LoadMembers(ctx, groups))
 	r.warn(r.cluster.LoadLag(ctx, groups, kafkaquery.AllTopics))
 	r.warn(r.cluster.LoadAges(ctx, groups))
-	d := &groupDetail{Group: newGroupRow(g), Owners: map[kafkaquery.Partition]string{}}
+	d := &groupDetail{Group: newGroupRow(g), Owners: map[ident.TopicPartition]string{}}
 	d.Charts = r.groupCharts(g)
 	for _, m := range d.Group.Members {
 		for _, p := range m.Assigned {

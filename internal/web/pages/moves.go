@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/query/kafkaquery"
 )
 
@@ -21,7 +22,7 @@ type moveRow struct {
 }
 
 var moveColumns = columns[moveRow]{
-	"topic":    func(a, b moveRow) int { return a.Compare(b.Partition) },
+	"topic":    func(a, b moveRow) int { return a.Compare(b.TopicPartition) },
 	"size":     by(func(m moveRow) int64 { return m.Size }),
 	"left":     by(func(m moveRow) int64 { return m.Left }),
 	"progress": by(func(m moveRow) int64 { return m.Percent }),
@@ -42,9 +43,9 @@ func movesPage(ctx context.Context, r *request) (any, error) {
 	if len(moves) == 0 {
 		return list, nil
 	}
-	partitions := make([]kafkaquery.Partition, len(moves))
+	partitions := make([]ident.TopicPartition, len(moves))
 	for i, m := range moves {
-		partitions[i] = m.Partition
+		partitions[i] = m.TopicPartition
 	}
 	sizes, err := r.cluster.ReplicaSizes(ctx, partitions)
 	r.warn(err)
@@ -60,14 +61,14 @@ func movesPage(ctx context.Context, r *request) (any, error) {
 }
 
 func newMoveRow(
-	m kafkaquery.Move, t *meta.Topic, sizes map[meta.NodeID]map[kafkaquery.Partition]int64,
+	m kafkaquery.Move, t *meta.Topic, sizes map[meta.NodeID]map[ident.TopicPartition]int64,
 ) moveRow {
 	row := moveRow{m, kafkaquery.Unknown, kafkaquery.Unknown, kafkaquery.Unknown}
-	if t == nil || t.Partition(m.Index) == nil {
+	if t == nil || t.Partition(m.Partition) == nil {
 		return row
 	}
-	p := t.Partition(m.Index)
-	row.Size = orUnknown(sizes[p.Leader], m.Partition)
+	p := t.Partition(m.Partition)
+	row.Size = orUnknown(sizes[p.Leader], m.TopicPartition)
 	if row.Size < 0 {
 		return row
 	}
@@ -78,7 +79,7 @@ func newMoveRow(
 		case !answered:
 			return row
 		default:
-			left += max(0, row.Size-ofBroker[m.Partition])
+			left += max(0, row.Size-ofBroker[m.TopicPartition])
 		}
 	}
 	row.Left, row.Percent = left, 100

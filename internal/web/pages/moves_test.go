@@ -4,13 +4,14 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/query/kafkaquery"
 )
 
 func TestProgressOfAMove(t *testing.T) {
-	type sizes = map[meta.NodeID]map[kafkaquery.Partition]int64
-	p := kafkaquery.Partition{Topic: "t"}
-	move := kafkaquery.Move{Partition: p, Adding: []meta.NodeID{2, 3, 4, 5}}
+	type sizes = map[meta.NodeID]map[ident.TopicPartition]int64
+	p := ident.TopicPartition{Topic: "t"}
+	move := kafkaquery.Move{TopicPartition: p, Adding: []meta.NodeID{2, 3, 4, 5}}
 	topic := &meta.Topic{Partitions: []*meta.Partition{{Leader: 1, ISR: []meta.NodeID{1, 2}}}}
 	for name, c := range map[string]struct {
 		sizes         sizes

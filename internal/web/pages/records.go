@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/query/kafkaquery"
 )
 
@@ -86,7 +87,7 @@ func newRecordsPage(ctx context.Context, r *request, selected *selection) *recor
 	}
 	p.TailURL = "topics/" + p.Topic + "/tail?" + q.Encode()
 
-	following := int(p.partitions[len(p.partitions)-1].Index) + 1
+	following := int(p.partitions[len(p.partitions)-1].Partition) + 1
 	if p.TopicPartitions > maxScanPartitions && following < p.TopicPartitions {
 		q := p.query(r, "", nil)
 		q.Set("partition", rangeFrom(following, p.TopicPartitions))
@@ -122,7 +123,7 @@ func (p *recordsPage) pageLink(r *request, view, cursorName string, c cursor) st
 }
 
 func (p *recordsPage) readNewest(ctx context.Context) {
-	keep := func(partition kafkaquery.Partition, rec *kafkaquery.Record) (recordRow, bool) {
+	keep := func(partition ident.TopicPartition, rec *kafkaquery.Record) (recordRow, bool) {
 		if !p.matches(ctx, rec) {
 			return recordRow{}, false
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/query/kafkaquery"
 )
 
@@ -30,7 +31,7 @@ const (
 )
 
 type recordList struct {
-	kafkaquery.Partition
+	ident.TopicPartition
 	LastPartition int
 	Start, End    int64
 	From, Next    int64 // the page has all records between these offsets
@@ -41,7 +42,7 @@ type recordList struct {
 }
 
 type recordRow struct {
-	kafkaquery.Partition
+	ident.TopicPartition
 	Offset, Timestamp int64
 	Key, Value        value
 	Size              int64 // of the value, as stored
@@ -88,9 +89,9 @@ func recordsByOffsetPage(ctx context.Context, r *request) (any, error) {
 	if err != nil || index < 0 || index > l.LastPartition {
 		return nil, refuse(http.StatusBadRequest, "The partition must be a number from 0 to %d.", l.LastPartition)
 	}
-	l.Partition = kafkaquery.Partition{Topic: t.Name, Index: int32(index)}
+	l.TopicPartition = ident.TopicPartition{Topic: t.Name, Partition: int32(index)}
 	if r.Query.Get("partition") == "" {
-		l.Partition = firstWithRecords(ctx, r, partitionsOf(t))
+		l.TopicPartition = firstWithRecords(ctx, r, partitionsOf(t))
 	}
 	if err := l.seek(ctx, r); err != nil {
 		return nil, err
@@ -99,7 +100,7 @@ func recordsByOffsetPage(ctx context.Context, r *request) (any, error) {
 		r.warn(l.readBackward(ctx, r))
 		return l, nil
 	}
-	l.Next, err = r.cluster.ReadRecords(ctx, l.Partition, l.From, func(rec *kafkaquery.Record) bool {
+	l.Next, err = r.cluster.ReadRecords(ctx, l.TopicPartition, l.From, func(rec *kafkaquery.Record) bool {
 		l.Records = append(l.Records, l.row(ctx, rec))
 		return !l.Single && len(l.Records) < pageSize
 	})
@@ -112,10 +113,10 @@ func (*recordList) EndOfLog() int64 { return math.MaxInt64 }
 
 // readBackward reads the records before Next. Compaction may have left any gaps between their offsets.
 func (l *recordList) readBackward(ctx context.Context, r *request) error {
-	older := kafkaquery.Range{Partition: l.Partition, Start: l.Start, End: l.Next}
+	older := kafkaquery.Range{TopicPartition: l.TopicPartition, Start: l.Start, End: l.Next}
 	scan := r.cluster.NewScan([]kafkaquery.Range{older}, maxPageBytes)
 	defer scan.Close()
-	keep := func(_ kafkaquery.Partition, rec *kafkaquery.Record) (recordRow, bool) {
+	keep := func(_ ident.TopicPartition, rec *kafkaquery.Record) (recordRow, bool) {
 		return l.row(ctx, rec), true
 	}
 	count := pageSize
@@ -130,16 +131,16 @@ func (l *recordList) readBackward(ctx context.Context, r *request) error {
 
 func (l *recordList) row(ctx context.Context, rec *kafkaquery.Record) recordRow {
 	l.view.load(rec)
-	return l.view.row(ctx, l.Partition, l.Single)
+	return l.view.row(ctx, l.TopicPartition, l.Single)
 }
 
 // DownloadURL returns the link to this record alone, whole and as it is stored.
 func (row recordRow) DownloadURL() string {
 	return fmt.Sprintf("topics/%s/download?raw=1&partition=%d&after=%v&before=%v",
-		row.Topic, row.Index, cursor{row.Offset}, cursor{row.Offset + 1})
+		row.Topic, row.Partition, cursor{row.Offset}, cursor{row.Offset + 1})
 }
 
-func firstWithRecords(ctx context.Context, r *request, among []kafkaquery.Partition) kafkaquery.Partition {
+func firstWithRecords(ctx context.Context, r *request, among []ident.TopicPartition) ident.TopicPartition {
 	ends, _ := r.cluster.Offsets(ctx, among, kafkaquery.Latest) // Only the chosen one has to be available.
 	for _, p := range among {
 		if ends[p] > 0 {
@@ -152,9 +153,9 @@ func firstWithRecords(ctx context.Context, r *request, among []kafkaquery.Partit
 // seek finds the log's ends and where the page begins or ends. By default it ends with the log.
 func (l *recordList) seek(ctx context.Context, r *request) (err error) {
 	offsetAt := func(timestamp int64) int64 {
-		offsets, lookupErr := r.cluster.Offsets(ctx, []kafkaquery.Partition{l.Partition}, timestamp)
+		offsets, lookupErr := r.cluster.Offsets(ctx, []ident.TopicPartition{l.TopicPartition}, timestamp)
 		err = cmp.Or(err, lookupErr)
-		return offsets[l.Partition]
+		return offsets[l.TopicPartition]
 	}
 	l.Start, l.End = offsetAt(kafkaquery.Earliest), offsetAt(kafkaquery.Latest)
 	switch at, offset := strings.TrimSpace(r.Query.Get("time")), strings.TrimSpace(r.Query.Get("offset")); {
@@ -228,9 +229,9 @@ func noteOn(rec *kafkaquery.Record) string {
 	return ""
 }
 
-func (v *recordView) row(ctx context.Context, p kafkaquery.Partition, atLength bool) recordRow {
+func (v *recordView) row(ctx context.Context, p ident.TopicPartition, atLength bool) recordRow {
 	rec := v.stored
-	row := recordRow{Partition: p, Offset: rec.Offset, Timestamp: rec.Timestamp, Note: noteOn(rec)}
+	row := recordRow{TopicPartition: p, Offset: rec.Offset, Timestamp: rec.Timestamp, Note: noteOn(rec)}
 	if row.Note != "" {
 		return row
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kalda/kalda/internal/access"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/query/kafkaquery"
 )
 
@@ -36,7 +37,7 @@ type selection struct {
 	Topic           string
 	TopicPartitions int // also those that are not selected
 	MaxBytes        int64
-	partitions      []kafkaquery.Partition
+	partitions      []ident.TopicPartition
 	isBrief         bool // it is read within the limits of an ordinary page
 
 	*filter
@@ -134,7 +135,7 @@ func (r *request) timeParameter(name string, missing int64) (int64, error) {
 }
 
 // selectPartitions reads a number, a range such as 0-9, or nothing for all partitions.
-func selectPartitions(t *meta.Topic, text string) ([]kafkaquery.Partition, error) {
+func selectPartitions(t *meta.Topic, text string) ([]ident.TopicPartition, error) {
 	all := partitionsOf(t)
 	if text != "" {
 		firstText, lastText, isRange := strings.Cut(text, "-")
@@ -187,7 +188,7 @@ func (s *selection) ranges(ctx context.Context, k *kafkaquery.Cluster) ([]kafkaq
 		if start < 0 { // All records are older than from.
 			start = end
 		}
-		ranges = append(ranges, kafkaquery.Range{Partition: p, Start: max(start, s.after[i]), End: end})
+		ranges = append(ranges, kafkaquery.Range{TopicPartition: p, Start: max(start, s.after[i]), End: end})
 	}
 	ranges, openedErr := s.skipBeforeOpening(ctx, k, ranges)
 	err := errors.Join(endErr, startErr, newErr, openedErr)
@@ -202,11 +203,11 @@ func (s *selection) ranges(ctx context.Context, k *kafkaquery.Cluster) ([]kafkaq
 func (s *selection) skipBeforeOpening(
 	ctx context.Context, k *kafkaquery.Cluster, ranges []kafkaquery.Range,
 ) (kept []kafkaquery.Range, _ error) {
-	isUnread := func(r kafkaquery.Range) bool { return s.after[r.Index-s.FirstPartition()] < 0 }
-	var unread []kafkaquery.Partition
+	isUnread := func(r kafkaquery.Range) bool { return s.after[r.Partition-s.FirstPartition()] < 0 }
+	var unread []ident.TopicPartition
 	for _, r := range ranges {
 		if isUnread(r) {
-			unread = append(unread, r.Partition)
+			unread = append(unread, r.TopicPartition)
 		}
 	}
 	if s.opened == 0 || len(unread) == 0 {
@@ -214,7 +215,7 @@ func (s *selection) skipBeforeOpening(
 	}
 	firstNew, err := k.Offsets(ctx, unread, s.opened)
 	for _, r := range ranges {
-		switch offset, hasAnswered := firstNew[r.Partition]; {
+		switch offset, hasAnswered := firstNew[r.TopicPartition]; {
 		case !isUnread(r):
 		case !hasAnswered:
 			continue
@@ -260,7 +261,7 @@ func (s *selection) newScan(r *request, ranges []kafkaquery.Range) *kafkaquery.S
 func (s *selection) advance(c cursor, ranges []kafkaquery.Range, offset func(kafkaquery.Range) int64) cursor {
 	c = slices.Clone(c)
 	for _, r := range ranges {
-		c[r.Index-s.partitions[0].Index] = offset(r)
+		c[r.Partition-s.partitions[0].Partition] = offset(r)
 	}
 	return c
 }
@@ -296,4 +297,4 @@ func (s *selection) query(r *request, cursorName string, c cursor) url.Values {
 }
 
 // FirstPartition returns the lowest partition that is selected.
-func (s *selection) FirstPartition() int32 { return s.partitions[0].Index }
+func (s *selection) FirstPartition() int32 { return s.partitions[0].Partition }

@@ -9,6 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/obs/traffic"
 	"github.com/kalda/kalda/internal/query/kafkaquery"
 )
@@ -95,7 +96,7 @@ func topicsPage(ctx context.Context, r *request) (any, error) {
 }
 
 func loadTotals(ctx context.Context, r *request, rows []topicRow) {
-	var partitions []kafkaquery.Partition
+	var partitions []ident.TopicPartition
 	for _, row := range rows {
 		partitions = append(partitions, partitionsOf(row.Topic)...)
 	}
@@ -105,10 +106,10 @@ func loadTotals(ctx context.Context, r *request, rows []topicRow) {
 	}
 }
 
-func partitionsOf(t *meta.Topic) []kafkaquery.Partition {
-	partitions := make([]kafkaquery.Partition, len(t.Partitions))
+func partitionsOf(t *meta.Topic) []ident.TopicPartition {
+	partitions := make([]ident.TopicPartition, len(t.Partitions))
 	for i := range partitions {
-		partitions[i] = kafkaquery.Partition{Topic: t.Name, Index: int32(i)}
+		partitions[i] = ident.TopicPartition{Topic: t.Name, Partition: int32(i)}
 	}
 	return partitions
 }
@@ -116,8 +117,8 @@ func partitionsOf(t *meta.Topic) []kafkaquery.Partition {
 // logExtent is what a partition holds. Each field may be unknown.
 type logExtent struct{ Start, End, Records, Size int64 }
 
-func loadLogs(ctx context.Context, r *request, of []kafkaquery.Partition) map[kafkaquery.Partition]logExtent {
-	var sizes map[kafkaquery.Partition]int64
+func loadLogs(ctx context.Context, r *request, of []ident.TopicPartition) map[ident.TopicPartition]logExtent {
+	var sizes map[ident.TopicPartition]int64
 	var err error
 	if r.SeesCluster() { // Otherwise every broker would log a denial.
 		sizes, err = r.cluster.Sizes(ctx, of)
@@ -127,7 +128,7 @@ func loadLogs(ctx context.Context, r *request, of []kafkaquery.Partition) map[ka
 	r.warn(err)
 	ends, err := r.cluster.Offsets(ctx, of, kafkaquery.Latest)
 	r.warn(err)
-	logs := make(map[kafkaquery.Partition]logExtent, len(of))
+	logs := make(map[ident.TopicPartition]logExtent, len(of))
 	for _, p := range of {
 		log := logExtent{orUnknown(starts, p), orUnknown(ends, p), kafkaquery.Unknown, orUnknown(sizes, p)}
 		if log.Start >= 0 && log.End >= 0 {
@@ -138,7 +139,7 @@ func loadLogs(ctx context.Context, r *request, of []kafkaquery.Partition) map[ka
 	return logs
 }
 
-func orUnknown(values map[kafkaquery.Partition]int64, p kafkaquery.Partition) int64 {
+func orUnknown(values map[ident.TopicPartition]int64, p ident.TopicPartition) int64 {
 	if v, ok := values[p]; ok {
 		return v
 	}
@@ -153,7 +154,7 @@ func addKnown(a, b int64) int64 {
 	return a + b
 }
 
-func (t *topicRow) addTotals(logs map[kafkaquery.Partition]logExtent) {
+func (t *topicRow) addTotals(logs map[ident.TopicPartition]logExtent) {
 	for _, p := range partitionsOf(t.Topic) {
 		t.Records, t.Size = addKnown(t.Records, logs[p].Records), addKnown(t.Size, logs[p].Size)
 	}
@@ -252,7 +253,7 @@ func readersOf(ctx context.Context, r *request, t *meta.Topic) *groupList {
 }
 
 // addTiers fills in the rows of a tiered topic's partitions, and returns its remote size.
-func addTiers(ctx context.Context, r *request, of []kafkaquery.Partition, rows []partitionRow) (total int64) {
+func addTiers(ctx context.Context, r *request, of []ident.TopicPartition, rows []partitionRow) (total int64) {
 	if !r.SeesCluster() { // Otherwise every broker would log a denial.
 		return kafkaquery.Unknown
 	}
