@@ -97,7 +97,8 @@ type Authority struct {
 	ValidFor       time.Duration
 }
 
-// PartitionID names a partition.
+// PartitionID names a partition. It is not an ident.TopicPartition, because nodes of different releases
+// exchange their reports as JSON, in which the number is called Index.
 type PartitionID struct {
 	Topic string
 	Index int32

@@ -126,7 +126,8 @@ func (v *verifiableConsumer) openReader(p kclient.Props, topic string) (err erro
 	return nil
 }
 
-// topicPartition identifies a partition in an event.
+// topicPartition identifies a partition in an event. It is not an ident.TopicPartition, because the JSON must
+// have the keys that Apache's tool prints.
 type topicPartition struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
