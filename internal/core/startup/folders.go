@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -137,7 +138,7 @@ func (d *Dir) entryMayBeForOtherFolder(r *replica) bool {
 
 func (f folder) setStartOffset(start batch.Offset) {
 	if f.dir.StartOffsets == nil {
-		f.dir.StartOffsets = map[logdir.TopicPartition]batch.Offset{}
+		f.dir.StartOffsets = map[ident.TopicPartition]batch.Offset{}
 	}
 	f.dir.StartOffsets[f.TopicPartition], f.dir.CheckpointsChanged = start, true
 }

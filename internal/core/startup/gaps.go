@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -43,7 +44,7 @@ func RangesOf(gaps []Gap) (ranges []logdir.Range) {
 }
 
 // MissingOffsets lists the gaps of each log, in order.
-type MissingOffsets map[logdir.TopicPartition][]Gap
+type MissingOffsets map[ident.TopicPartition][]Gap
 
 // checkOldestSegments looks for missing oldest segments. The proof is a file that retention would have
 // removed or corrected: an index, or the epoch file. The checkpoint of start offsets proves nothing, because

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -15,7 +16,7 @@ func TestMake_AGapNeedsProof(t *testing.T) {
 	expired := func(s *site) {
 		withoutSegment(0)(s)
 		s.log.FirstEpochStart = s.log.Segments[0].Base
-		s.dirs[0].StartOffsets = map[logdir.TopicPartition]batch.Offset{t0: 0}
+		s.dirs[0].StartOffsets = map[ident.TopicPartition]batch.Offset{t0: 0}
 	}
 	killedInRetention := func(s *site) {
 		s.CleanupPolicy, s.log.HasExpiredSegments, s.dirs[0].Clean, s.dirs[0].SameBoot = "delete", true, false, true
@@ -86,7 +87,7 @@ func TestMake_ReinstatesTheFolderOfAnUnfinishedRepair(t *testing.T) {
 	copying := func(end batch.Offset, epoch batch.Epoch) func(*site) {
 		return func(s *site) {
 			s.addFolder(0, end).LastEpoch = epoch
-			s.dirs[0].RecoveryPoints[t0], s.dirs[0].LostLogs = end, map[logdir.TopicPartition]bool{t0: true}
+			s.dirs[0].RecoveryPoints[t0], s.dirs[0].LostLogs = end, map[ident.TopicPartition]bool{t0: true}
 		}
 	}
 	for name, c := range map[string]struct {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -25,15 +26,15 @@ type OfflineReplica struct {
 }
 
 // OfflineReplicas lists the replicas that a start keeps offline.
-type OfflineReplicas map[logdir.TopicPartition]OfflineReplica
+type OfflineReplicas map[ident.TopicPartition]OfflineReplica
 
 // Has reports whether the list applies to a partition of the topic with that id.
-func (o OfflineReplicas) Has(tp logdir.TopicPartition, topicID meta.UUID) bool {
+func (o OfflineReplicas) Has(tp ident.TopicPartition, topicID meta.UUID) bool {
 	r, listed := o[tp]
 	return listed && (r.BlocksName || !IsOtherTopic(r.TopicID, topicID))
 }
 
-func (pl *planner) staysOffline(tp logdir.TopicPartition) bool {
+func (pl *planner) staysOffline(tp ident.TopicPartition) bool {
 	_, listed := pl.plan.Offline[tp]
 	return listed
 }
@@ -43,7 +44,7 @@ func (pl *planner) isRunning() bool { return pl.Due != nil }
 
 // isInUse reports whether the running broker has opened a replica, which is then no part of the plan.
 func (pl *planner) isInUse(t *meta.Topic, partition int32) bool {
-	return pl.isRunning() && !pl.WasOffline.Has(logdir.TopicPartition{Topic: t.Name, Partition: partition}, t.ID)
+	return pl.isRunning() && !pl.WasOffline.Has(ident.TopicPartition{Topic: t.Name, Partition: partition}, t.ID)
 }
 
 func (pl *planner) keepOfflineUnlessDue() {
@@ -55,7 +56,7 @@ func (pl *planner) keepOfflineUnlessDue() {
 }
 
 // keepOffline limits the findings from index first on to one replica. It does nothing if all are warnings.
-func (pl *planner) keepOffline(tp logdir.TopicPartition, topicID meta.UUID, first int) {
+func (pl *planner) keepOffline(tp ident.TopicPartition, topicID meta.UUID, first int) {
 	if topic := pl.Image.Topic(tp.Topic); topic != nil {
 		topicID = topic.ID
 	}
@@ -109,7 +110,7 @@ func (pl *planner) keepOfflineWithoutMetadata() {
 	if pl.ZooKeeper || pl.IsAuthoritative || pl.Image.Broker(pl.Self) != nil {
 		return
 	}
-	for _, tp := range slices.SortedFunc(maps.Keys(pl.WasOffline), logdir.CompareTopicPartitions) {
+	for _, tp := range slices.SortedFunc(maps.Keys(pl.WasOffline), ident.TopicPartition.Compare) {
 		pl.report(Loss, tp.String(), "the replica was offline in the last run, and this node has no copy of the metadata to check it against",
 			"The node checks it again once it has fetched the metadata.")
 		pl.keepOffline(tp, pl.WasOffline[tp].TopicID, len(pl.plan.Findings)-1)
@@ -119,7 +120,7 @@ func (pl *planner) keepOfflineWithoutMetadata() {
 // withdrawCorrections takes back what the plan would change for a replica that stays offline. found is d as
 // it was surveyed. The plan may still add a topic id or a switch marker, because they record what the next
 // start could no longer conclude.
-func (d *Dir) withdrawCorrections(tp logdir.TopicPartition, found *logdir.Survey) {
+func (d *Dir) withdrawCorrections(tp ident.TopicPartition, found *logdir.Survey) {
 	restoreEntry(d.RecoveryPoints, found.RecoveryPoints, tp)
 	restoreEntry(d.StartOffsets, found.StartOffsets, tp)
 	isOffline := func(f *logdir.Folder) bool { return f.TopicPartition == tp }
@@ -133,7 +134,7 @@ func (d *Dir) withdrawCorrections(tp logdir.TopicPartition, found *logdir.Survey
 	}
 }
 
-func restoreEntry(corrected, found map[logdir.TopicPartition]batch.Offset, tp logdir.TopicPartition) {
+func restoreEntry(corrected, found map[ident.TopicPartition]batch.Offset, tp ident.TopicPartition) {
 	if offset, listed := found[tp]; listed {
 		corrected[tp] = offset
 	} else {

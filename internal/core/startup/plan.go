@@ -6,6 +6,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -22,7 +23,7 @@ type Input struct {
 	Aliases       []Alias
 	// Due is nil at a start. A running broker lists the replicas of WasOffline that are to be judged again. The
 	// others stay offline, and the directories' surveys cover only WasOffline.
-	Due map[logdir.TopicPartition]bool
+	Due map[ident.TopicPartition]bool
 }
 
 // Metadata is the node's copy of the metadata, which may be outdated.
@@ -47,7 +48,7 @@ type Dir struct {
 	// LastUsedByApache is set if the last broker to use the directory was not Kalda.
 	LastUsedByApache bool
 	// LostLogs has the logs with a stored replica.DoubtLost. It is needed only if a folder IsReplaced.
-	LostLogs map[logdir.TopicPartition]bool
+	LostLogs map[ident.TopicPartition]bool
 
 	Distrusted         bool             // Its logs are to be recovered as after a power loss.
 	CheckpointsChanged bool             // Its checkpoints are to be saved.
@@ -75,11 +76,11 @@ const (
 
 // Plan is what a start does.
 type Plan struct {
-	Actions  map[logdir.TopicPartition]Action // for each replica that the metadata places on the node
-	Offline  OfflineReplicas                  // the replicas that the broker must not open
-	Findings []Finding                        // the reasons
-	Dirs     []*Dir                           // in the order of the input
-	InDoubt  map[logdir.TopicPartition]bool   // the logs that may lack their newest records
+	Actions  map[ident.TopicPartition]Action // for each replica that the metadata places on the node
+	Offline  OfflineReplicas                 // the replicas that the broker must not open
+	Findings []Finding                       // the reasons
+	Dirs     []*Dir                          // in the order of the input
+	InDoubt  map[ident.TopicPartition]bool   // the logs that may lack their newest records
 	Missing  MissingOffsets
 	Unclean  bool // The broker leaves the ISR and ELR.
 
@@ -87,7 +88,7 @@ type Plan struct {
 }
 
 // Opens reports whether the broker may open a replica that the metadata places on it.
-func (p *Plan) Opens(tp logdir.TopicPartition) bool {
+func (p *Plan) Opens(tp ident.TopicPartition) bool {
 	action, assigned := p.Actions[tp]
 	return assigned && action != KeepOffline && action != Refuse
 }
@@ -95,7 +96,7 @@ func (p *Plan) Opens(tp logdir.TopicPartition) bool {
 type planner struct {
 	Input
 	plan     Plan
-	folders  map[logdir.TopicPartition][]folder
+	folders  map[ident.TopicPartition][]folder
 	replaced []folder // the readable folders that a repair has set aside
 }
 
@@ -107,11 +108,11 @@ type folder struct {
 
 // Make compares the folders with the metadata, in both directions. It does not change its arguments.
 func Make(in Input, dirs []Dir) Plan {
-	pl := &planner{Input: in, folders: map[logdir.TopicPartition][]folder{}}
+	pl := &planner{Input: in, folders: map[ident.TopicPartition][]folder{}}
 	pl.plan.Offline = OfflineReplicas{}
 	pl.plan.Unassigned = Unassigned{}
-	pl.plan.Actions = map[logdir.TopicPartition]Action{}
-	pl.plan.InDoubt = map[logdir.TopicPartition]bool{}
+	pl.plan.Actions = map[ident.TopicPartition]Action{}
+	pl.plan.InDoubt = map[ident.TopicPartition]bool{}
 	pl.plan.Missing = MissingOffsets{}
 	for _, d := range dirs {
 		d.Survey = d.Clone()
@@ -179,7 +180,7 @@ func (pl *planner) report(s Severity, path, problem, remedy string) {
 }
 
 // markInDoubt records that a replica may lack records that it once had, which also makes the start unclean.
-func (pl *planner) markInDoubt(tp logdir.TopicPartition) {
+func (pl *planner) markInDoubt(tp ident.TopicPartition) {
 	pl.plan.Unclean = true
 	pl.plan.InDoubt[tp] = true
 }

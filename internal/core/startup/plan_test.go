@@ -9,11 +9,12 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-var t0 = logdir.TopicPartition{Topic: "t"}
+var t0 = ident.TopicPartition{Topic: "t"}
 
 // site is broker 1 after a clean stop. The first of its two directories has t-0, with the offsets 0 to 29.
 type site struct {
@@ -32,7 +33,7 @@ func newSite() *site {
 		})
 	}
 	s.log = s.addFolder(0, 30)
-	s.dirs[0].RecoveryPoints = map[logdir.TopicPartition]batch.Offset{t0: 30}
+	s.dirs[0].RecoveryPoints = map[ident.TopicPartition]batch.Offset{t0: 30}
 	return s
 }
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/format/logdir"
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // Removals collects, from the committed metadata that a starting broker replays, the replicas that were taken
@@ -25,12 +25,12 @@ type Removals struct {
 }
 
 type replicaKey struct {
-	logdir.TopicPartition
+	ident.TopicPartition
 	topicID meta.UUID
 }
 
 func keyOf(t *meta.Topic, partition int) replicaKey {
-	return replicaKey{logdir.TopicPartition{Topic: t.Name, Partition: int32(partition)}, t.ID}
+	return replicaKey{ident.TopicPartition{Topic: t.Name, Partition: int32(partition)}, t.ID}
 }
 
 // NewRemovals returns the Removals of a broker whose last run has seen the metadata up to an offset. That is
@@ -120,7 +120,7 @@ const (
 func (r *Removals) Empty() bool { return len(r.deleted)+len(r.movedAway) == 0 }
 
 // FateOf returns the fate of a folder as of an image that has been observed.
-func (r *Removals) FateOf(tp logdir.TopicPartition, topicID meta.UUID, image *meta.Image) Fate {
+func (r *Removals) FateOf(tp ident.TopicPartition, topicID meta.UUID, image *meta.Image) Fate {
 	key := replicaKey{tp, topicID}
 	isIn := func(changes map[replicaKey]int64) bool {
 		offset, found := changes[key]

@@ -7,7 +7,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/batch"
-	"github.com/kalda/kalda/internal/format/logdir"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
@@ -25,7 +25,7 @@ func TestRemovals_OnlyAnUnseenRecordDeletesATopic(t *testing.T) {
 		"unknown last run":        {0, false, replicaKey{t0, id}, NotRemoved},
 		"another topic id":        {2, false, replicaKey{t0, meta.UUID{8}}, NotRemoved},
 		"no topic id":             {2, false, replicaKey{t0, meta.UUID{}}, NotRemoved},
-		"a copy under a new name": {2, false, replicaKey{logdir.TopicPartition{Topic: "copy"}, id}, NotRemoved},
+		"a copy under a new name": {2, false, replicaKey{ident.TopicPartition{Topic: "copy"}, id}, NotRemoved},
 	} {
 		s := newSite()
 		s.plan(t)
@@ -47,7 +47,7 @@ func TestRemovals_OnlyAnUnseenRecordDeletesATopic(t *testing.T) {
 
 func TestMake_ReportsAFolderThatIsOlderThanItsCompaction(t *testing.T) {
 	s := newSite()
-	s.dirs[0].CleanedOffsets = map[logdir.TopicPartition]batch.Offset{t0: 40}
+	s.dirs[0].CleanedOffsets = map[ident.TopicPartition]batch.Offset{t0: 40}
 	if found := s.plan(t).Findings; len(found) != 1 || !strings.Contains(found[0].Problem, "compacted up to offset 40") {
 		t.Errorf("%+v", found)
 	}

@@ -6,12 +6,12 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/format/logdir"
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // replica is a partition that the metadata places on this node.
 type replica struct {
-	logdir.TopicPartition
+	ident.TopicPartition
 	topicID     meta.UUID
 	dirID       meta.UUID // where the metadata places it
 	compacted   bool
@@ -24,7 +24,7 @@ type replica struct {
 func (pl *planner) newReplica(t *meta.Topic, number int32) *replica {
 	p, policy := t.Partition(number), pl.cleanupPolicy(t.Name)
 	r := &replica{
-		TopicPartition: logdir.TopicPartition{Topic: t.Name, Partition: number},
+		TopicPartition: ident.TopicPartition{Topic: t.Name, Partition: number},
 		topicID:        t.ID,
 		compacted:      strings.Contains(policy, "compact") || pl.WasCompacted[t.Name],
 		expires:        strings.Contains(policy, "delete"),

@@ -6,11 +6,12 @@ import (
 	"slices"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
 // Unassigned holds the partitions that have a folder here, and replicas only on other brokers.
-type Unassigned map[logdir.TopicPartition]bool
+type Unassigned map[ident.TopicPartition]bool
 
 // checkUnassigned checks the logs that the metadata does not place on this node. Its copy may be older than
 // the data, or missing. Nothing then shows whether those logs have other replicas.
@@ -37,7 +38,7 @@ func (pl *planner) checkUnassigned(d *Dir) {
 			pl.markInDoubt(f.TopicPartition)
 		}
 	}
-	for _, tp := range slices.SortedFunc(maps.Keys(d.RecoveryPoints), logdir.CompareTopicPartitions) {
+	for _, tp := range slices.SortedFunc(maps.Keys(d.RecoveryPoints), ident.TopicPartition.Compare) {
 		_, assigned := pl.plan.Actions[tp]
 		mayHaveMovedAway := !d.Clean && pl.Image.Topic(tp.Topic) != nil // just before a crash
 		if end := d.RecoveryPoints[tp]; end > 0 && len(pl.folders[tp]) == 0 && !assigned && !mayHaveMovedAway {
@@ -105,7 +106,7 @@ func (pl *planner) checkFolderIsKnown(f folder) {
 // hasAllFolders reports whether each of this node's replicas of a topic has a folder under its own name.
 func (pl *planner) hasAllFolders(topic *meta.Topic) bool {
 	for n, p := range topic.Partitions {
-		tp := logdir.TopicPartition{Topic: topic.Name, Partition: int32(n)}
+		tp := ident.TopicPartition{Topic: topic.Name, Partition: int32(n)}
 		if slices.Contains(p.Replicas, pl.Self) && len(pl.folders[tp]) == 0 {
 			return false
 		}

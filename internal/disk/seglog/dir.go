@@ -22,6 +22,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/sidefile"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -252,7 +253,7 @@ func (d *Dir) MayHaveLostWrites() bool { return !d.cleanShutdown && !d.sameBoot 
 func (d *Dir) UnopenedLogs() []TopicPartition {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return slices.SortedFunc(maps.Keys(d.unopened), logdir.CompareTopicPartitions)
+	return slices.SortedFunc(maps.Keys(d.unopened), ident.TopicPartition.Compare)
 }
 
 // Strays returns the names of the stray folders that existed when the directory was opened.

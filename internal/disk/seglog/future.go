@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/disk/sidefile"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -35,7 +36,7 @@ func (d *Dir) warnUnusedFuture(name string) {
 func (d *Dir) UnopenedFutures() []TopicPartition {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return slices.SortedFunc(maps.Keys(d.unopenedFutures), logdir.CompareTopicPartitions)
+	return slices.SortedFunc(maps.Keys(d.unopenedFutures), ident.TopicPartition.Compare)
 }
 
 // RenameFutureToStray renames the folder of a future log that is not open to end in -stray, and returns its

@@ -21,7 +21,7 @@ type highWatermarkFile struct {
 // entry returns the high watermark that the file has for tp, or 0.
 func (f *highWatermarkFile) entry(tp TopicPartition) batch.Offset {
 	i, found := slices.BinarySearchFunc(f.onDisk, tp, func(e logdir.PartitionOffset, tp TopicPartition) int {
-		return logdir.CompareTopicPartitions(e.TopicPartition, tp)
+		return e.Compare(tp)
 	})
 	if !found {
 		return 0

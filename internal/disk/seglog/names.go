@@ -1,12 +1,13 @@
 package seglog
 
 import (
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
 type (
 	// TopicPartition names a partition.
-	TopicPartition = logdir.TopicPartition
+	TopicPartition = ident.TopicPartition
 	// EpochEntry says which offset was the first of a leader epoch.
 	EpochEntry = logdir.EpochEntry
 )

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -62,12 +63,12 @@ func SaveOffsets(fsys vfs.FS, name string, entries []logdir.PartitionOffset) err
 }
 
 // LoadOffsetMap is like LoadOffsets, and returns a map.
-func LoadOffsetMap(fsys vfs.FS, path string) (map[logdir.TopicPartition]batch.Offset, error) {
+func LoadOffsetMap(fsys vfs.FS, path string) (map[ident.TopicPartition]batch.Offset, error) {
 	entries, err := LoadOffsets(fsys, path)
 	if err != nil {
 		return nil, err
 	}
-	m := make(map[logdir.TopicPartition]batch.Offset, len(entries))
+	m := make(map[ident.TopicPartition]batch.Offset, len(entries))
 	for _, e := range entries {
 		m[e.TopicPartition] = e.Offset
 	}

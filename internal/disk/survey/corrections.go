@@ -8,6 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/sidefile"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -24,7 +25,7 @@ func Save(fsys vfs.FS, s *logdir.Survey) error {
 			return err
 		}
 	}
-	save := func(name string, m map[logdir.TopicPartition]batch.Offset) error {
+	save := func(name string, m map[ident.TopicPartition]batch.Offset) error {
 		entries := make([]logdir.PartitionOffset, 0, len(m))
 		for tp, o := range m {
 			entries = append(entries, logdir.PartitionOffset{TopicPartition: tp, Offset: o})

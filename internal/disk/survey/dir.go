@@ -12,6 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/sidefile"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -33,16 +34,16 @@ func Dir(fsys vfs.FS, path string) (*logdir.Survey, error) {
 
 // Logs is like Dir, but covers only the folders and the checkpoint entries of some logs. The directory may be
 // in use, if those logs are not.
-func Logs(fsys vfs.FS, path string, names []logdir.TopicPartition) (*logdir.Survey, error) {
+func Logs(fsys vfs.FS, path string, names []ident.TopicPartition) (*logdir.Survey, error) {
 	s, err := list(fsys, path)
 	if err != nil {
 		return nil, err
 	}
-	wanted := map[logdir.TopicPartition]bool{}
+	wanted := map[ident.TopicPartition]bool{}
 	for _, tp := range names {
 		wanted[tp] = true
 	}
-	isOther := func(tp logdir.TopicPartition, _ batch.Offset) bool { return !wanted[tp] }
+	isOther := func(tp ident.TopicPartition, _ batch.Offset) bool { return !wanted[tp] }
 	maps.DeleteFunc(s.RecoveryPoints, isOther)
 	maps.DeleteFunc(s.StartOffsets, isOther)
 	maps.DeleteFunc(s.CleanedOffsets, isOther)

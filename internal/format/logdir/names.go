@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // Suffixes of segment files and of partition folders.
@@ -115,7 +116,7 @@ var folderStates = map[string]FolderState{
 }
 
 // ParseFolderName is the inverse of LogName and of UniqueFolderName. ok is false for an unrelated name.
-func ParseFolderName(name string) (tp TopicPartition, state FolderState, ok bool) {
+func ParseFolderName(name string) (tp ident.TopicPartition, state FolderState, ok bool) {
 	const idLength = 32
 	if dot := strings.LastIndexByte(name, '.'); dot >= 0 && len(name) > dot+1+idLength {
 		id, suffix := name[dot+1:][:idLength], name[dot+1+idLength:]

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // ReplacedFolder describes the former folder of a log that a repair has replaced. It is named like a stray,
@@ -19,7 +20,7 @@ type ReplacedFolder struct {
 }
 
 // Name returns the folder's name.
-func (f ReplacedFolder) Name(tp TopicPartition) string {
+func (f ReplacedFolder) Name(tp ident.TopicPartition) string {
 	id := f.TopicID
 	binary.BigEndian.PutUint32(id[4:], uint32(f.LastEpoch))
 	binary.BigEndian.PutUint64(id[8:], uint64(f.End))

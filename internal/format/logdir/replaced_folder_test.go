@@ -3,12 +3,14 @@ package logdir
 import (
 	"slices"
 	"testing"
+
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 func TestReplacedFolder_HasTheNameThatRelease040Gave(t *testing.T) {
 	const name = "a.b-3.094000da000000020000000000000014-stray"
 	want := ReplacedFolder{TopicID: [16]byte{0x09, 0x40, 0x00, 0xda, 1}, LastEpoch: 2, End: 20}
-	if got := want.Name(TopicPartition{Topic: "a.b", Partition: 3}); got != name {
+	if got := want.Name(ident.TopicPartition{Topic: "a.b", Partition: 3}); got != name {
 		t.Errorf("the name is %s", got)
 	}
 	if got, ok := ParseReplacedFolder(name, want.TopicID); !ok || got != want {
@@ -23,7 +25,7 @@ func FuzzParseReplacedFolder(f *testing.F) {
 	f.Add("t-0.01000000ffffffff7fffffffffffffff-stray")
 	f.Fuzz(func(t *testing.T, name string) {
 		folder, ok := ParseReplacedFolder(name, [16]byte{1})
-		again, _ := ParseReplacedFolder(folder.Name(TopicPartition{Topic: "t"}), folder.TopicID)
+		again, _ := ParseReplacedFolder(folder.Name(ident.TopicPartition{Topic: "t"}), folder.TopicID)
 		if ok && again != folder {
 			t.Errorf("%+v became %+v", folder, again)
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // Survey is a read-only summary of a log directory that is cheap enough to take before every startup. It
@@ -19,7 +20,7 @@ type Survey struct {
 	Copied      bool  // The directory was copied file by file since the last run.
 
 	// The checkpoints. A map is nil if its file is absent or unreadable.
-	RecoveryPoints, StartOffsets, CleanedOffsets map[TopicPartition]batch.Offset
+	RecoveryPoints, StartOffsets, CleanedOffsets map[ident.TopicPartition]batch.Offset
 
 	Folders     []*Folder // the partition folders, in any state
 	MetadataLog *Folder   // nil if there is none
@@ -51,7 +52,7 @@ const (
 
 // Folder is what a Survey found in a partition's folder.
 type Folder struct {
-	TopicPartition
+	ident.TopicPartition
 	Path       string
 	State      FolderState
 	IsLink     bool     // The folder is a symbolic link.
@@ -108,7 +109,7 @@ func (f *Folder) HasData() bool {
 
 // IsNamedAfter reports whether the folder is named after tp, even if the topic's name was shortened to make
 // room for a suffix such as -stray.
-func (f *Folder) IsNamedAfter(tp TopicPartition) bool {
+func (f *Folder) IsNamedAfter(tp ident.TopicPartition) bool {
 	shortened := f.State != FolderLive && len(filepath.Base(f.Path)) == MaxNameLength
 	return f.Partition == tp.Partition &&
 		(f.Topic == tp.Topic || shortened && strings.HasPrefix(tp.Topic, f.Topic))

@@ -2,7 +2,6 @@ package logdir
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -12,27 +11,15 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // ErrCorrupt marks an error about invalid content in a file.
 var ErrCorrupt = errors.New("corrupt file")
 
-// TopicPartition names a partition.
-type TopicPartition struct {
-	Topic     string
-	Partition int32
-}
-
-func (tp TopicPartition) String() string { return LogName(tp.Topic, tp.Partition) }
-
-// CompareTopicPartitions orders by topic, and then by partition.
-func CompareTopicPartitions(a, b TopicPartition) int {
-	return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-}
-
 // PartitionOffset is a line of an offset checkpoint.
 type PartitionOffset struct {
-	TopicPartition
+	ident.TopicPartition
 	Offset batch.Offset
 }
 
@@ -70,7 +57,8 @@ func DecodeOffsets(b []byte) ([]PartitionOffset, error) {
 		if err1 != nil || err2 != nil || p < 0 || o < 0 {
 			return nil, fmt.Errorf("%w: invalid line %q", ErrCorrupt, line)
 		}
-		out = append(out, PartitionOffset{TopicPartition{string(f[0]), int32(p)}, batch.Offset(o)})
+		tp := ident.TopicPartition{Topic: string(f[0]), Partition: int32(p)}
+		out = append(out, PartitionOffset{tp, batch.Offset(o)})
 	}
 	return out, nil
 }
@@ -96,7 +84,7 @@ func checkpointLines(b []byte) ([][]byte, error) {
 // SortOffsets sorts the entries by partition.
 func SortOffsets(entries []PartitionOffset) {
 	slices.SortFunc(entries, func(a, b PartitionOffset) int {
-		return CompareTopicPartitions(a.TopicPartition, b.TopicPartition)
+		return a.Compare(b.TopicPartition)
 	})
 }
 

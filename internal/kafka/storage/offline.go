@@ -12,7 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/core/startup"
 	"github.com/kalda/kalda/internal/disk/journal"
 	"github.com/kalda/kalda/internal/disk/vfs"
-	"github.com/kalda/kalda/internal/format/logdir"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
@@ -32,7 +32,7 @@ func loadOffline(fsys vfs.FS, dir string, replicas startup.OfflineReplicas) (str
 		return "", err
 	}
 	for line := range strings.Lines(string(content)) {
-		var tp logdir.TopicPartition
+		var tp ident.TopicPartition
 		var id string
 		if _, err := fmt.Sscan(line, &tp.Topic, &tp.Partition, &id); err == nil {
 			topicID, _ := record.ParseUUID(id) // Zero matches every topic of that name.
@@ -45,7 +45,7 @@ func loadOffline(fsys vfs.FS, dir string, replicas startup.OfflineReplicas) (str
 // saveOffline replaces the list in the formatted log directories. It fails only if none of them takes it.
 func (in *Inspection) saveOffline(replicas startup.OfflineReplicas) error {
 	var list strings.Builder
-	for _, tp := range slices.SortedFunc(maps.Keys(replicas), logdir.CompareTopicPartitions) {
+	for _, tp := range slices.SortedFunc(maps.Keys(replicas), ident.TopicPartition.Compare) {
 		fmt.Fprintln(&list, tp.Topic, tp.Partition, replicas[tp].TopicID.String())
 	}
 	var results []error
@@ -115,10 +115,10 @@ func (in *Inspection) protectJournal(d *directory) {
 }
 
 // ListOffline returns the replicas that a node's last start has kept offline. The node may be running.
-func ListOffline(fsys vfs.FS, n *Node) []logdir.TopicPartition {
+func ListOffline(fsys vfs.FS, n *Node) []ident.TopicPartition {
 	replicas := startup.OfflineReplicas{}
 	for _, dir := range n.LogDirs {
 		_, _ = loadOffline(fsys, dir, replicas) // The other directories have the same list.
 	}
-	return slices.SortedFunc(maps.Keys(replicas), logdir.CompareTopicPartitions)
+	return slices.SortedFunc(maps.Keys(replicas), ident.TopicPartition.Compare)
 }

@@ -7,16 +7,17 @@ import (
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/sidefile"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
 // lostLogs returns startup.Dir.LostLogs. If the doubts cannot be read, the directory fails when it is opened.
-func (in *Inspection) lostLogs(d *directory) map[logdir.TopicPartition]bool {
+func (in *Inspection) lostLogs(d *directory) map[ident.TopicPartition]bool {
 	if !slices.ContainsFunc(d.Folders, (*logdir.Folder).IsReplaced) {
 		return nil
 	}
 	doubts, _, _ := seglog.LoadDoubts(in.fs, d.Path)
-	lost := map[logdir.TopicPartition]bool{}
+	lost := map[ident.TopicPartition]bool{}
 	for tp, level := range doubts {
 		lost[tp] = replica.StoredDoubt(level) == replica.DoubtLost
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/startup"
 	"github.com/kalda/kalda/internal/disk/survey"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -39,8 +40,8 @@ type Running struct {
 	Image        *meta.Image // current
 	OnlineDirs   []string    // after filepath.Clean
 	AnyDirFailed bool
-	Offline      startup.OfflineReplicas        // the replicas that are still offline
-	Due          map[logdir.TopicPartition]bool // those of them that are to be judged
+	Offline      startup.OfflineReplicas       // the replicas that are still offline
+	Due          map[ident.TopicPartition]bool // those of them that are to be judged
 }
 
 // Review is the judgement of some offline replicas.

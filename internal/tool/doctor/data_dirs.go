@@ -15,6 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/sidefile"
 	"github.com/kalda/kalda/internal/disk/survey"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 	"github.com/kalda/kalda/internal/kafka/storage"
 )
@@ -132,10 +133,10 @@ func (x *examination) reportOfflineReplicas() {
 }
 
 // reportPlan names the replicas that the next start does not simply open. The findings give the reasons.
-func (x *examination) reportPlan(actions map[logdir.TopicPartition]startup.Action) {
+func (x *examination) reportPlan(actions map[ident.TopicPartition]startup.Action) {
 	const maxNamed = 10
 	names := map[startup.Action][]string{}
-	for _, tp := range slices.SortedFunc(maps.Keys(actions), logdir.CompareTopicPartitions) {
+	for _, tp := range slices.SortedFunc(maps.Keys(actions), ident.TopicPartition.Compare) {
 		names[actions[tp]] = append(names[actions[tp]], tp.String())
 	}
 	notable := []startup.Action{startup.Refuse, startup.KeepOffline, startup.CopyAgain, startup.OpenInDoubt}

@@ -13,7 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/sidefile"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
-	"github.com/kalda/kalda/internal/format/logdir"
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // replayBufferBytes bounds the entries that a replay collects in memory.
@@ -24,7 +24,7 @@ type Dir struct {
 	FS              vfs.FS
 	Path            string
 	Logger          *slog.Logger
-	RecoveryPoints  map[logdir.TopicPartition]batch.Offset
+	RecoveryPoints  map[ident.TopicPartition]batch.Offset
 	ExpectsJournal  bool         // The last run synced all logs, so a missing journal may be a loss.
 	OnLostWrites    func() error // called before the first write to a segment
 	RetryIfDiskFull func(write func() error) error

@@ -7,7 +7,7 @@ import (
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/replica"
-	"github.com/kalda/kalda/internal/format/logdir"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
@@ -212,7 +212,7 @@ func (h *Host) updateTopic(
 				cfg = u.Config(t.Name)
 			}
 			p = partition.New(h.cfg.Env, t, int32(n), cfg)
-			name := logdir.TopicPartition{Topic: t.Name, Partition: int32(n)}
+			name := ident.TopicPartition{Topic: t.Name, Partition: int32(n)}
 			p.SetMissing(h.cfg.Missing[name])
 			delete(h.cfg.Missing, name)
 			created = append(created, p)
