@@ -254,7 +254,7 @@ func TestTimeline_KeepsTheBasesSettingsAndPartitions(t *testing.T) {
 	s.topic.Partitions = append(s.topic.Partitions, backupfile.Partition{Log: 7})
 	_, m := s.backup(200, "120").plan()
 	if got := m.Topics[0]; len(got.Partitions) != 1 || len(got.Overrides) != 0 {
-		t.Errorf("%+v", got)
+		t.Errorf("the plan's topic is %+v; want the base's, with one partition and no overrides", got)
 	}
 }
 

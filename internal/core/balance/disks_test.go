@@ -26,7 +26,8 @@ func TestADrainCountsAllDisksOfItsDestination(t *testing.T) {
 		c.Brokers[1].Disks, c.Brokers[1].Lookalikes = disks[:test.distinct], disks[test.distinct:]
 		plan := NewPlan(c, Goals{MaxDiskPercent: 85, Remove: []NodeID{1}})
 		if len(plan.Blocked) != test.blocked || len(plan.Notes) != test.notes {
-			t.Errorf("%+v: %v, %q", test, plan.Blocked, plan.Notes)
+			t.Errorf("%+v: NewPlan() blocks %v with the notes %q; want %d blocked and %d notes",
+				test, plan.Blocked, plan.Notes, test.blocked, test.notes)
 		}
 	}
 }
@@ -59,7 +60,8 @@ func TestARunFillsSeveralDisksButNoneBeyondTheLimit(t *testing.T) {
 		}
 		m.finish()
 		if room, _ := b.room(85); room < 0 || shared != (len(m.status.Blocked) > 0) {
-			t.Errorf("%v, %+v", disks, m.status)
+			t.Errorf("disks %v: the run left %d bytes of room and the status %+v; want room >= 0, and blocked partitions: %v",
+				disks, room, m.status, shared)
 		}
 	})
 }
@@ -104,7 +106,8 @@ func TestALoopRebuildsAFailedDiskAfterTheDelay(t *testing.T) {
 	m.steps(200)
 	for _, id := range lost {
 		if p := m.partition(id); len(p.ISR) != 2 || slices.Contains(p.Replicas, 4) {
-			t.Errorf("%+v", p)
+			t.Errorf("after the loop, a lost partition is %+v; want two in-sync replicas, and none on broker 4",
+				p)
 		}
 	}
 	m.wantNoThrottles()

@@ -51,6 +51,6 @@ func TestAThrottleListNeverExceedsWhatControllersAccept(t *testing.T) {
 		}
 	}
 	if m.wantNoThrottles(); len(m.Holders(3)) > 0 {
-		t.Errorf("%+v", m.status)
+		t.Errorf("broker 3 holds %v with the status %+v; want it drained", m.Holders(3), m.status)
 	}
 }

@@ -206,7 +206,8 @@ func TestMovesAreThrottledOnBothSidesBeforeTheyStart(t *testing.T) {
 	m.steps(2)
 	for _, p := range m.inFlight() {
 		if !m.throttles(p, LeaderSide, p.Leader) || m.Brokers[3].Rates[FollowerSide] != 999_347 {
-			t.Errorf("%v: %v, %+v", p.ID, m.Throttled, m.Brokers)
+			t.Errorf("%v is moving with the throttled replicas %v and the brokers %+v; want its leader throttled, and a follower rate of 999347 on broker 3",
+				p.ID, m.Throttled, m.Brokers)
 		}
 	}
 	m.finish()
@@ -363,7 +364,7 @@ func TestAMarkFitsOnlyItsOwnMove(t *testing.T) {
 	} {
 		p := Partition{ID: ours.ID, Replicas: move[0]}
 		if m.reassign(&p, move[1]...); m.marksMove(CommandOwner, &p) != (i == 0) {
-			t.Errorf("%v: %v", move, i != 0)
+			t.Errorf("marksMove() of the move %v = %v; want %v", move, i != 0, i == 0)
 		}
 	}
 }
@@ -373,7 +374,7 @@ func TestADeadBrokerIsDrainedWithoutBeingAsked(t *testing.T) {
 	m := newModel(t, growing(t).Cluster, 3)
 	m.kill(3)
 	if m.finish(); len(m.Holders(3)) > 0 {
-		t.Fatalf("%+v", m.status)
+		t.Fatalf("the dead broker holds %v with the status %+v; want it drained", m.Holders(3), m.status)
 	}
 }
 
@@ -446,14 +447,14 @@ func TestAStallIsReportedWithTheBytesLeft(t *testing.T) {
 	m := growing(t)
 	m.speed = func(p *Partition) int64 { p.Size += 20; return 10 }
 	if m.steps(30); m.status.Stalled || m.status.BytesLeft <= 6000 {
-		t.Fatalf("%+v", m.status)
+		t.Fatalf("the status after 30 steps is %+v; want no stall, and more than 6000 bytes left", m.status)
 	}
 	if m.steps(40); !m.status.Stalled {
-		t.Fatalf("%+v", m.status)
+		t.Fatalf("the status after 70 steps is %+v; want a stall", m.status)
 	}
 	m.speed = func(*Partition) int64 { return 2000 }
 	if m.steps(3); m.status.Stalled {
-		t.Fatalf("%+v", m.status)
+		t.Fatalf("the status after the copies sped up is %+v; want no stall", m.status)
 	}
 }
 
@@ -545,7 +546,7 @@ func TestAPartitionWithUncleanElectionsIsCopiedOnlyToDrainABroker(t *testing.T) 
 		plan := NewPlan(c, defaultGoals)
 		for _, m := range plan.Moves {
 			if slices.ContainsFunc(without(m.From, m.To), func(id NodeID) bool { return !c.Brokers[id-1].Drain }) {
-				t.Fatalf("%+v", m)
+				t.Fatalf("NewPlan() has the move %+v; want moves only off brokers that are drained", m)
 			}
 		}
 		c.apply(t, plan)
@@ -598,7 +599,8 @@ func TestARemovalGivesARestartedBrokerItsLeadershipsBack(t *testing.T) {
 	m.finish()
 	for _, p := range m.Partitions {
 		if (p.Leader == p.Replicas[0]) == (p.ID.Topic == "chosen") {
-			t.Errorf("%+v", p)
+			t.Errorf("after the run, a partition is %+v; want the preferred leader in every topic but chosen",
+				p)
 		}
 	}
 }

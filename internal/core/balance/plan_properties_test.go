@@ -105,7 +105,7 @@ func TestAFourthBrokerLeadsAQuarterOfEachTopic(t *testing.T) {
 	c.apply(t, NewPlan(c, defaultGoals))
 	for topic, leaders := range c.leadersByTopic() {
 		if !slices.Equal(leaders, []int{3, 3, 3, 3}) {
-			t.Errorf("%s: %v", topic, leaders)
+			t.Errorf("after the plan, the brokers lead %v partitions of %s; want 3 each", leaders, topic)
 		}
 	}
 }
@@ -118,7 +118,8 @@ func TestAnEmptyOrTieredPartitionMovesInPlaceOfAFullOne(t *testing.T) {
 		c.add("scratch", 0, localBytes, 4, 3, 2)
 		plan := NewPlan(c, defaultGoals)
 		if copies, bytes := plan.CopyTotals(); copies != 1 || bytes != localBytes {
-			t.Errorf("%+v", plan.Moves)
+			t.Errorf("NewPlan() copies %d replicas and %d bytes in %+v; want 1 and %d",
+				copies, bytes, plan.Moves, localBytes)
 		}
 	}
 }
@@ -174,7 +175,8 @@ func TestADrainNamesEveryHazard(t *testing.T) {
 	growth.AddHazards(&plan, c, &Config{Rate: testRate})
 	for _, want := range []string{"unclean.leader.election.enable", "min.insync.replicas", "throttle"} {
 		if plan.Moves[0].Hazards != nil || !strings.Contains(fmt.Sprint(plan.Moves[1].Hazards), want) {
-			t.Errorf("%s: %+v", want, plan.Moves)
+			t.Errorf("after AddHazards(), the moves are %+v; want no hazard in the first, and %q in the second",
+				plan.Moves, want)
 		}
 	}
 }

@@ -277,7 +277,7 @@ func TestRoundRobinPlacementIsLeftAlone(t *testing.T) {
 				func() int64 { return 100<<30 + r.Int64N(5<<30) })
 		}
 		if plan := NewPlan(c, defaultGoals); len(plan.Moves)+len(plan.Blocked) > 0 {
-			t.Fatalf("%+v", plan)
+			t.Fatalf("NewPlan() = %+v; want no moves and nothing blocked", plan)
 		}
 	})
 }
@@ -310,7 +310,7 @@ func TestRacksAreRepairedAndEvenWithin(t *testing.T) {
 	c.wantEven(t)
 	for i, m := range plan.Moves {
 		if c.racksOf(c.Partitions[i].Replicas) != 2 || m.Reason&RackSpread == 0 {
-			t.Errorf("%+v", m)
+			t.Errorf("NewPlan() has the move %+v; want the reason RackSpread, and replicas in two racks", m)
 		}
 	}
 }
@@ -322,7 +322,7 @@ func TestBytesAreEvenedOutByExchanges(t *testing.T) {
 	}
 	plan := NewPlan(c, defaultGoals)
 	if a, b := plan.Brokers[0].After, plan.Brokers[1].After; c.apply(t, plan) != 4 || a != b {
-		t.Fatalf("%+v", plan)
+		t.Fatalf("NewPlan() = %+v; want 4 copies that leave both brokers with the same load", plan)
 	}
 }
 
@@ -358,11 +358,13 @@ func TestEachBlockedPartitionIsNamedWithItsReason(t *testing.T) {
 	}
 	for _, b := range plan.Blocked {
 		if !strings.Contains(b.Why, want[b.ID.Topic]) {
-			t.Errorf("%v: %s", b.ID, b.Why)
+			t.Errorf("%v is blocked with the reason %q; want one that contains %q",
+				b.ID, b.Why, want[b.ID.Topic])
 		}
 	}
 	if len(plan.Blocked) != len(want) || len(plan.Moves) != 1 || plan.Moves[0].Reason&Drain == 0 {
-		t.Fatalf("%+v", plan)
+		t.Fatalf("NewPlan() = %+v; want %d blocked partitions, and one move with the reason Drain",
+			plan, len(want))
 	}
 }
 
@@ -394,7 +396,8 @@ func TestADrainKeepsTheRacksIfAStoppedBrokersRackIsUnknown(t *testing.T) {
 			got = slices.Sorted(slices.Values(m.To))
 		}
 		if !slices.Equal(got, test.want) || len(plan.Moves)+len(plan.Blocked) != 1 {
-			t.Errorf("%+v: %+v, %+v", test, plan.Moves, plan.Blocked)
+			t.Errorf("%+v: NewPlan() moves %+v and blocks %+v; want one entry, and the replicas %v",
+				test, plan.Moves, plan.Blocked, test.want)
 		}
 	}
 }
@@ -424,7 +427,7 @@ func TestAFullDiskIsRelievedOnlyAsFarAsNeeded(t *testing.T) {
 	}
 	moves := relief()
 	if len(moves) != 2 || moves[0].Reason != FullDisk {
-		t.Fatalf("%+v", moves)
+		t.Fatalf("NewPlan() has the moves %+v; want two, the first with the reason FullDisk", moves)
 	}
 	for _, m := range moves {
 		p := c.partition(m.ID)
@@ -467,7 +470,7 @@ func TestALimitOfAllTheDiskHasNoMargin(t *testing.T) {
 	c.addBrokers(1, 0)
 	c.Brokers[1].Disks = []Disk{{1000, 990}}
 	if plan := NewPlan(c, Goals{MaxDiskPercent: 100}); len(plan.Moves) != 1 {
-		t.Fatalf("%+v", plan)
+		t.Fatalf("NewPlan() = %+v; want one move", plan)
 	}
 }
 
@@ -479,7 +482,7 @@ func TestARackWithTwoReplicasCanBeReplaced(t *testing.T) {
 	}
 	c.add("t", 0, 1000, 1, 2, 3)
 	if plan := NewPlan(c, Goals{MaxDiskPercent: 85, Remove: []NodeID{1, 2}}); len(plan.Blocked) > 0 {
-		t.Errorf("%+v", plan.Blocked)
+		t.Errorf("NewPlan() blocks %+v; want nothing blocked", plan.Blocked)
 	}
 }
 

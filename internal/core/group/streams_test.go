@@ -143,7 +143,8 @@ func (th *streamThread) receive(t *testing.T, out *StreamsHeartbeatReply) {
 		th.epoch, th.owned, th.assigned = 0, nil, nil
 	case kerr.CoordinatorNotAvailable, kerr.UnreleasedInstanceID:
 	default:
-		t.Fatalf("%s: %v %s", th.id, out.Code, out.Message)
+		t.Fatalf("the heartbeat of %s got %v (%s); want success, or an error that a member recovers from",
+			th.id, out.Code, out.Message)
 	}
 }
 
@@ -281,7 +282,8 @@ func TestAMemberThatDoesNotRevokeIsRemoved(t *testing.T) {
 		a.now = a.now.Add(5 * time.Second)
 	}
 	if a.settle(other); len(other.owned) != 4 || len(a.describe().Members) != 1 {
-		t.Errorf("%+v", a.describe())
+		t.Errorf("the other member owns %d tasks in the group %+v; want 4, as the only member",
+			len(other.owned), a.describe())
 	}
 }
 
@@ -293,7 +295,8 @@ func TestEmptyGroupsChangeBetweenClassicAndStreamsWithTheirOffsets(t *testing.T)
 		a.load(a.compactedLog())
 		listed, fetched := a.step(&List{}).(*Listed), a.step(&Fetch{Group: "g", MemberEpoch: -1, All: true}).(*Fetched)
 		if len(listed.Groups) != 1 || listed.Groups[0].Type != kind || len(fetched.Offsets) != 1 {
-			t.Fatalf("%+v, %+v", listed, fetched)
+			t.Fatalf("after a reload, List = %+v and Fetch = %+v; want one %s group with one offset",
+				listed, fetched, kind)
 		}
 	}
 	join := classicJoin()
@@ -367,7 +370,7 @@ func TestStreamsStatusesAndEndpoints(t *testing.T) {
 	want("NotReady", streams.MissingSourceTopics)
 	a.setTopics(map[string]int32{"in": 2}, 0)
 	if out := want("NotReady", streams.MissingInternalTopics); out.MissingTopics[0].Partitions != 2 {
-		t.Errorf("%+v", out.MissingTopics)
+		t.Errorf("the missing topics are %+v; want the first to have 2 partitions", out.MissingTopics)
 	}
 	a.setTopics(map[string]int32{"in": 2, "log": 2}, 1)
 	a.settle(first, second)
@@ -399,7 +402,8 @@ func TestATaskChangesItsRoleWithoutLeavingTheMember(t *testing.T) {
 	wantAllTasks(threads[0], threads...)
 	a.send(&StreamsHeartbeat{Group: "g", Member: "a", Epoch: -1})
 	if wantAllTasks(threads[1], threads[1]); threads[1].assigned[3].Role != streams.Active {
-		t.Errorf("%v", threads[1].assigned)
+		t.Errorf("the remaining member is assigned %v; want the fourth task to be active",
+			threads[1].assigned)
 	}
 }
 

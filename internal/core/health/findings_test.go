@@ -205,7 +205,8 @@ func TestCommandsAreSafeToPaste(t *testing.T) {
 		c := healthyCluster()
 		c.Brokers[0].Report.RebalancingGroups = []string{name}
 		if f := c.Findings(nil)[0]; !strings.Contains(f.Next, "--group "+want+"`") || strings.Contains(f.Cause, "\x1b") {
-			t.Errorf("%q: %+v", name, f)
+			t.Errorf("the finding for the group %q is %+v; want a command with --group %s, and no escape character in the cause",
+				name, f, want)
 		}
 	}
 }

@@ -51,7 +51,8 @@ func TestOldClients_AreNamedOnceAndOnlyAsInfo(t *testing.T) {
 			cause = `clients of "User:alice" (software "sarama 1.2") send request versions that Kafka 4 removed: Fetch v3, Produce v2`
 		)
 		if f := c.Findings(nil)[0]; f.Where != where || f.Cause != cause || !strings.Contains(f.Effect, effect) {
-			t.Errorf("%s: %+v", support, f)
+			t.Errorf("%s: the finding is %+v; want the place %q, the cause %q and an effect with %q",
+				support, f, where, cause, effect)
 		}
 		limited := c.Findings(seesNothing{})
 		expectFindings(t, limited, "info:old-request-versions")

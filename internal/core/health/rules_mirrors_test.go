@@ -65,7 +65,8 @@ func TestMirrorsCauseIsPlainAndPrivate(t *testing.T) {
 	m := addMirror(c, "orders")
 	m.Status.Stopped, m.Status.Cause = 2, "partition 3: secret\n\x1b[2J"
 	if cause := c.Findings(nil)[0].Cause; !strings.HasSuffix(cause, "2 of its partitions: partition 3: secret [2J") {
-		t.Errorf("%q", cause)
+		t.Errorf("the finding's cause is %q; want it to end with the mirror's cause, without control characters",
+			cause)
 	}
 	for _, viewer := range []seesOnly{"orders", mirrorlog.Topic} {
 		if cause := c.Findings(viewer)[0].Cause; strings.Contains(cause, "secret") {

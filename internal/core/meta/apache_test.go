@@ -137,7 +137,7 @@ func TestPlansWriteApachesRecords(t *testing.T) {
 			Broker: 1, Epoch: 16, Offset: 231, WantShutDown: true, ShutdownOffset: -1,
 		})
 		if !res.MovedLeaders || res.ShouldShutDown {
-			t.Errorf("%+v", res)
+			t.Errorf("Heartbeat() = %+v; want MovedLeaders without ShouldShutDown", res)
 		}
 		return recs
 	})
@@ -146,7 +146,7 @@ func TestPlansWriteApachesRecords(t *testing.T) {
 			Broker: 1, Epoch: 16, Offset: 238, WantShutDown: true, ShutdownOffset: 237, LowestActiveOffset: math.MaxInt64,
 		})
 		if !res.ShouldShutDown {
-			t.Errorf("%+v", res)
+			t.Errorf("Heartbeat() = %+v; want ShouldShutDown", res)
 		}
 		return recs
 	})
@@ -196,7 +196,7 @@ func (a *apacheReplay) clusterSteps() {
 	a.expectPlan(21, func(p *meta.Planner) [][]byte {
 		recs, res := p.Heartbeat(&meta.Heartbeat{Broker: 1, Epoch: 16, Offset: 20, Cordoned: []meta.UUID{}})
 		if res.Fenced || !res.CaughtUp {
-			a.t.Errorf("%+v", res)
+			a.t.Errorf("Heartbeat() = %+v; want CaughtUp without Fenced", res)
 		}
 		return recs
 	})

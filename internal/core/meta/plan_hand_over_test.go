@@ -46,7 +46,8 @@ func TestHandOver_ElectsOnlyAnInSyncSuccessorAndOnlyOnce(t *testing.T) {
 			t.Errorf("%v: %v, then %v with %d records", c.successors, first.Code, second.Code, len(recs))
 		}
 		if got := p.Image.Topic("t").Partition(0); got.Leader != c.leader || !slices.Equal(got.ISR, c.isr) {
-			t.Errorf("%v: %+v", c.successors, got)
+			t.Errorf("with the successors %v, the partition is %+v; want the leader %d and the ISR %v",
+				c.successors, got, c.leader, c.isr)
 		}
 		p.Unreachable = []NodeID{1}
 		if len(p.ElectPreferredLeaders(1)) > 0 {

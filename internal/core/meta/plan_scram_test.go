@@ -52,7 +52,7 @@ func TestScram(t *testing.T) {
 	c, text := img.ScramCredential("user", mechSHA256), base64.StdEncoding.EncodeToString
 	if c == nil || text(c.StoredKey) != "WG5d8oPm3OtcPnkdi4Uo7BkeZkBFzpcXkuLmtbsT4qY=" ||
 		text(c.ServerKey) != "wfPLwcE6nTWhTAmQ7tl2KeoiWGPlZqQxSrmfPwDl2dU=" {
-		t.Fatalf("%+v", c)
+		t.Fatalf("ScramCredential() = %+v; want the stored key and the server key that this test names", c)
 	}
 	if got := alter([]meta.ScramUpsertion{set("user", mechSHA512, 4096, salted)}, nil); got != "user NONE" {
 		t.Error(got)

@@ -91,7 +91,8 @@ func TestInvalidACLs(t *testing.T) {
 		p = securityPlanner(t)
 		invalidate(&b)
 		if recs, results := p.CreateACLs([]acl.Binding{b}); len(recs) > 0 || !strings.Contains(results[0].Message, want) {
-			t.Errorf("%s: %v", want, results)
+			t.Errorf("CreateACLs() = %d records, %v; want none, and a message with %q",
+				len(recs), results, want)
 		}
 	}
 }
@@ -181,7 +182,8 @@ func TestDeniedDeletionRevealsOnlyWhatMayBeDescribed(t *testing.T) {
 	} {
 		recs, results := p.DeleteTopics([]meta.TopicRef{ref})
 		if r := results[0]; len(recs) > 0 || r.ID != ref.ID || fmt.Sprintf("%s %d", r.Name, r.Code) != want {
-			t.Errorf("%v: %+v", ref, r)
+			t.Errorf("DeleteTopics(%v) = %d records, %+v; want none, the same id, and the name and code %q",
+				ref, len(recs), r, want)
 		}
 	}
 }

@@ -58,7 +58,7 @@ func TestReplayRefusesInconsistentRecords(t *testing.T) {
 		"no transaction to abort":          &record.AbortTransaction{},
 	} {
 		if _, _, err := img.Apply(3, 1, 0, encode(m)); !errors.Is(err, meta.ErrReplay) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: Apply() = %v; want ErrReplay", what, err)
 		}
 		if _, _, err := img.FromSnapshot(3, 1, 0, slices.Values(append(slices.Clone(before), encode(m)...))); err == nil {
 			t.Errorf("%s: accepted in a snapshot", what)

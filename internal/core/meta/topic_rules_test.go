@@ -166,7 +166,7 @@ func TestTheMirrorsTopicStaysWhileAMirrorCanUseIt(t *testing.T) {
 			refs = append(refs, meta.TopicRef{Name: "old"})
 		}
 		if _, results := p.DeleteTopics(refs); results[0].Code != c.want {
-			t.Errorf("%s: %+v", name, results[0])
+			t.Errorf("%s: DeleteTopics() = %+v; want the code %v", name, results[0], c.want)
 		}
 	}
 }

@@ -67,7 +67,7 @@ func TestAudit(t *testing.T) {
 		"committed by the next marker":  {"_ _ B commit", "A _ B commit", true},
 	} {
 		if stop, err := auditOf(test.source, test.copied).Run(); err != nil || (stop != nil) != test.differs {
-			t.Errorf("%s: %v, %v", name, stop, err)
+			t.Errorf("%s: Run() = %v, %v; want no error, and a stop: %v", name, stop, err, test.differs)
 		}
 	}
 }
@@ -88,7 +88,7 @@ func TestAuditOfAGoodCopyNeedsNoEndOfTheSource(t *testing.T) {
 			})
 		}
 		if stop, err := a.Run(); stop != nil || err != nil {
-			t.Errorf("%s: %v, %v", source, stop, err)
+			t.Errorf("%s: Run() = %v, %v; want nil, nil", source, stop, err)
 		}
 	}
 }

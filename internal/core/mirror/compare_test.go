@@ -63,7 +63,7 @@ func TestCompareBatchesWithoutCompaction(t *testing.T) {
 	} {
 		stop := CompareBatches(test.source, test.copied, Comparison{From: test.from, To: test.to, ProducerShift: 100})
 		if (stop == nil) != test.agree {
-			t.Errorf("%s: %v", name, stop)
+			t.Errorf("%s: CompareBatches() = %v; want agreement: %v", name, stop, test.agree)
 		}
 	}
 }

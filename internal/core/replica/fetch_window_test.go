@@ -36,7 +36,7 @@ func TestFetchWindow_PipelinesOnlyToADistantLoadedLeader(t *testing.T) {
 			now = exchange(&w, now, step.roundTrip, step.timing)
 		}
 		if got := w.Pipelines(now); got != step.want {
-			t.Errorf("%s: %v", step.name, got)
+			t.Errorf("%s: Pipelines() = %v; want %v", step.name, got, step.want)
 		}
 	}
 }

@@ -96,7 +96,7 @@ func TestExpansionCountsUntilItIsKnownToHaveFailed(t *testing.T) {
 		l.fetch(2, 10)
 		c := l.wantChange(1, 2)
 		if !slices.Equal(c.BrokerEpochs, []int64{100, 200}) {
-			t.Fatalf("%+v", c)
+			t.Fatalf("the ISR change is %+v; want the broker epochs 100 and 200", c)
 		}
 		l.appendTo(20)
 		l.pass(60)
@@ -180,7 +180,8 @@ func TestLowWatermarkAndReadReplica(t *testing.T) {
 		want   meta.NodeID
 	}{{"2", 8, 2}, {"2", 9, -1}, {"2", 2, -1}, {"1", 5, -1}, {"3", 5, -1}, {"", 5, -1}} {
 		if got := l.ReadReplica(l.brokers, c.rack, c.offset); got != c.want {
-			t.Errorf("%+v: %d", c, got)
+			t.Errorf("ReadReplica() for the rack %q and the offset %d = %d; want %d",
+				c.rack, c.offset, got, c.want)
 		}
 	}
 }
@@ -199,7 +200,7 @@ func TestFollowerPlans(t *testing.T) {
 		{EpochEnd{3, 10}, EpochEnd{-1, -1}, 10},
 	} {
 		if got := PlanTruncation(c.leader, c.local, 20); got != c.want {
-			t.Errorf("%+v: %d", c, got)
+			t.Errorf("PlanTruncation(%+v, %+v, 20) = %d; want %d", c.leader, c.local, got, c.want)
 		}
 	}
 	for end, want := range map[batch.Offset]string{4: "5 true", 5: "5 false", 12: "9 false"} {
@@ -224,7 +225,8 @@ func TestSuspendedPartitionsAreSkipped(t *testing.T) {
 	s.RecordAnswer(p, PartitionAnswer{HighWatermark: 5})
 	s.RecordAnswer(p, PartitionAnswer{HighWatermark: 5})
 	if hw, _ := p.LastSent(); hw != 5 || p.IdleResponses() != 1 {
-		t.Fatalf("%+v", p)
+		t.Fatalf("after the same answer twice, the high watermark sent is %d with %d idle responses; want 5 and 1",
+			hw, p.IdleResponses())
 	}
 	if s.Suspend(p); s.First() != nil || s.Len() != 1 {
 		t.Fatal("a suspended partition is walked, or has left the session")

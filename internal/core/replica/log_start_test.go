@@ -54,7 +54,8 @@ func TestLowWatermarkSkipsAnOfflineReplicaOutsideTheISR(t *testing.T) {
 		l := NewLeader(time.Time{}, &meta.Partition{Leader: 1, Replicas: both, ISR: c.isr}, 9)
 		described := &meta.Partition{Replicas: both, Dirs: []meta.UUID{meta.DirUnassigned, c.dir}}
 		if got := l.LowWatermark(registrations{2: {ID: 2}}, described, 5); got != c.want {
-			t.Errorf("%+v: %d", c, got)
+			t.Errorf("LowWatermark() with the ISR %v and the directory %v = %d; want %d",
+				c.isr, c.dir, got, c.want)
 		}
 	}
 }

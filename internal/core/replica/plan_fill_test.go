@@ -53,7 +53,8 @@ func TestOnlyTheLeaderEndsARebuiltLog(t *testing.T) {
 		answers := []RangeAnswer{c.answer}
 		if LeaderDiverges(tenToTwenty, c.highWatermark, answers) != c.diverges ||
 			HasBetterLeader(tenToTwenty, answers) != c.better {
-			t.Errorf("%+v", c)
+			t.Errorf("%+v: LeaderDiverges() = %v and HasBetterLeader() = %v; want %v and %v",
+				c, LeaderDiverges(tenToTwenty, c.highWatermark, answers), HasBetterLeader(tenToTwenty, answers), c.diverges, c.better)
 		}
 	}
 }

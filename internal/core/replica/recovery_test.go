@@ -142,7 +142,8 @@ func TestRecovery_Waits(t *testing.T) {
 			Brokers: fencedBrokers(c.fenced),
 		}, electedState, Position{}, nil)
 		if (got.Action == RecoveryLead) != c.leads || len(got.Missing) != 2 || got.Stalled != (c.seconds == 9999) {
-			t.Errorf("%+v: %+v", c, got)
+			t.Errorf("%+v: the decision is %+v; want leading: %v, two missing replicas, and a stall only after 9999 s",
+				c, got, c.leads)
 		}
 	}
 }
@@ -183,7 +184,7 @@ func TestDoubt_EndsOnlyWithProof(t *testing.T) {
 		{LeaderEnd: 3, InISR: true, LogEnd: 3}:                        NoDoubt,
 	} {
 		if got := DoubtLost.AfterFetch(outcome); got != want {
-			t.Errorf("%+v: %d", outcome, got)
+			t.Errorf("DoubtLost.AfterFetch(%+v) = %d; want %d", outcome, got, want)
 		}
 	}
 	outside, eligible := &meta.Partition{}, &meta.Partition{ELR: []meta.NodeID{1}}

@@ -105,7 +105,8 @@ func TestMake_ReinstatesTheFolderOfAnUnfinishedRepair(t *testing.T) {
 		s.log.Path = logdir.ReplacedFolder{TopicID: s.log.TopicID, End: 30}.Name(t0)
 		c.step(s)
 		if plan := s.plan(t); len(plan.Dirs[0].Reinstated) != c.want || c.want > 0 && len(plan.Findings) != 1 {
-			t.Errorf("%s: %+v", name, plan.Findings)
+			t.Errorf("%s: the plan reinstates %d folders with the findings %+v; want %d, and one finding if any",
+				name, len(plan.Dirs[0].Reinstated), plan.Findings, c.want)
 		}
 	}
 }

@@ -133,7 +133,7 @@ func TestMake_KeepsTheSegmentsAroundAGap(t *testing.T) {
 	withoutSegment(1)(s)
 	plan := s.plan(t)
 	if len(plan.Dirs[0].Folders[0].Unused) > 0 || plan.InDoubt[t0] || !slices.Equal(RangesOf(plan.Missing[t0]), want) {
-		t.Errorf("%+v", plan)
+		t.Errorf("the plan is %+v; want no unused files, no doubt, and the missing ranges %v", plan, want)
 	}
 }
 

@@ -49,6 +49,6 @@ func TestMake_ReportsAFolderThatIsOlderThanItsCompaction(t *testing.T) {
 	s := newSite()
 	s.dirs[0].CleanedOffsets = map[ident.TopicPartition]batch.Offset{t0: 40}
 	if found := s.plan(t).Findings; len(found) != 1 || !strings.Contains(found[0].Problem, "compacted up to offset 40") {
-		t.Errorf("%+v", found)
+		t.Errorf("the plan's findings are %+v; want one that says \"compacted up to offset 40\"", found)
 	}
 }

@@ -203,7 +203,7 @@ func FuzzGroupRecords(f *testing.F) {
 				continue
 			}
 			if _, err := decodeValue(k, v.Encode()); err != nil {
-				t.Errorf("%+v: %v", v, err)
+				t.Errorf("decoding the encoded %+v failed: %v; want no error", v, err)
 			}
 		}
 	})

@@ -21,7 +21,7 @@ func TestMetadataGolden(t *testing.T) {
 		for _, raw := range goldenRecords(t, file) {
 			m, version, err := record.DecodeMetadata(raw)
 			if err != nil {
-				t.Fatalf("%s: %x: %v", file, raw, err)
+				t.Fatalf("%s: DecodeMetadata(%x) = %v; want no error", file, raw, err)
 			}
 			if u, ok := m.(*record.Unknown); ok {
 				t.Errorf("%s: unknown record %d", file, u.Type)
@@ -87,7 +87,7 @@ func FuzzDecodeMetadata(f *testing.F) {
 		once := record.AppendMetadata(nil, m, version)
 		again, v2, err := record.DecodeMetadata(once)
 		if err != nil || v2 != version {
-			t.Fatalf("%x: %v", once, err)
+			t.Fatalf("DecodeMetadata(%x) = version %d, %v; want version %d", once, v2, err, version)
 		}
 		if twice := record.AppendMetadata(nil, again, version); !bytes.Equal(once, twice) {
 			t.Fatalf("%x then %x", once, twice)

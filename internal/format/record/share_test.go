@@ -53,7 +53,7 @@ func TestShareGolden(t *testing.T) {
 		})
 	}
 	if kinds[KindShareSnapshot] != 4 || kinds[KindShareUpdate] != 7 {
-		t.Errorf("%v", kinds)
+		t.Errorf("the counts of records by kind are %v; want 4 snapshots and 7 updates", kinds)
 	}
 }
 
@@ -79,7 +79,7 @@ func FuzzShareRecords(f *testing.F) {
 		for _, kind := range []ShareKind{KindShareSnapshot, KindShareUpdate} {
 			if v, err := DecodeShareState(kind, value); err == nil {
 				if _, err := DecodeShareState(kind, v.Encode(kind)); err != nil {
-					t.Errorf("%+v: %v", v, err)
+					t.Errorf("DecodeShareState() of the encoded %+v = %v; want no error", v, err)
 				}
 			}
 		}

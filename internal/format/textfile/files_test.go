@@ -28,7 +28,8 @@ func TestEncodings(t *testing.T) {
 	} {
 		got, err := Decode([]byte(data))
 		if values, _ := Properties([]byte(data)); err != nil || got != text || values["a"] != "é" || values["b"] != "2" {
-			t.Errorf("%s: %q, %q, %v", name, got, values, err)
+			t.Errorf("%s: Decode() = %q, %v and Properties() = %q; want %q, with a=é and b=2",
+				name, got, err, values, text)
 		}
 	}
 	wide := asUTF16(binary.LittleEndian, "\ufeff"+text)
@@ -48,7 +49,7 @@ func TestParseJSON(t *testing.T) {
 		t.Fatal(err)
 	}
 	if item := v.Fields["a"].Items[1]; item.Line != 3 || item.Compact() != `{"b":"x"}` {
-		t.Errorf("%+v", item)
+		t.Errorf("ParseJSON() has the item %+v; want {\"b\":\"x\"} on line 3", item)
 	}
 	for text, want := range map[string]string{
 		" ": "the file is empty", "[\n1,\n]": "line 2: trailing comma", "[\n// a\n]": "line 2: JSON does not allow comments",
@@ -79,14 +80,14 @@ func TestParseInteger(t *testing.T) {
 		"1\u00a0000": 1000, "−1": -1, "1234.000": 1234,
 	} {
 		if got, err := ParseInteger(cell, 32); got != want || err != nil {
-			t.Errorf("%q: %d, %v", cell, got, err)
+			t.Errorf("ParseInteger(%q) = %d, %v; want %d", cell, got, err, want)
 		}
 	}
 	for cell, want := range map[string]string{
 		"1.000": "ambiguous", "1.2E+11": "rounded", "1.5": "whole", "0.123": "whole", "": "whole", "3000000000": "range",
 	} {
 		if got, err := ParseInteger(cell, 32); !strings.Contains(fmt.Sprint(err), want) {
-			t.Errorf("%q: %d, %v", cell, got, err)
+			t.Errorf("ParseInteger(%q) = %d, %v; want an error with %q", cell, got, err, want)
 		}
 	}
 }

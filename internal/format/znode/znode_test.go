@@ -152,7 +152,7 @@ func FuzzBodies(f *testing.F) {
 		for pattern, codec := range codecs {
 			if once, err := codec(data); err == nil {
 				if _, err := codec(once); err != nil {
-					t.Errorf("%s: %s: %v", pattern, once, err)
+					t.Errorf("%s: decoding the encoded %s failed: %v; want no error", pattern, once, err)
 				}
 			}
 		}

@@ -112,7 +112,7 @@ func TestSecretSettingsAreHidden(t *testing.T) {
 		"sasl.oauthbearer.jwks.endpoint.url":     "https://me:" + strings.Repeat("secret", 99) + "@localhost/",
 	} {
 		if got := valueText(kmsg.ConfigResourceTypeBroker, key, &value); strings.Contains(got, "secret") {
-			t.Errorf("%s=%s", key, got)
+			t.Errorf("valueText(%s) = %s; want the secret hidden", key, got)
 		}
 	}
 }

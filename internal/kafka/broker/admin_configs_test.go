@@ -39,7 +39,7 @@ func TestDescribeConfigs(t *testing.T) {
 			"message.max.bytes", "8"))
 	r := describeConfigs(n, config.ResourceTopic, "t", "retention.ms", "max.message.bytes", "nope")
 	if r.ErrorCode != 0 || len(r.Configs) != 2 {
-		t.Fatalf("%+v", r)
+		t.Fatalf("DescribeConfigs of a topic = %+v; want its two known keys", r)
 	}
 	for _, c := range r.Configs {
 		want, source := "5", kmsg.ConfigSource(config.SourceTopic)
@@ -48,13 +48,14 @@ func TestDescribeConfigs(t *testing.T) {
 		}
 		if *c.Value != want || c.Source != source || c.ReadOnly || c.Documentation == nil ||
 			len(c.ConfigSynonyms) == 0 {
-			t.Errorf("%+v", c)
+			t.Errorf("DescribeConfigs has the entry %+v; want the writable value %s from %v, with documentation and synonyms",
+				c, want, source)
 		}
 	}
 	if r = describeConfigs(n, config.ResourceBroker, "1", "node.id"); len(r.Configs) != 1 ||
 		*r.Configs[0].Value != "1" ||
 		!r.Configs[0].ReadOnly {
-		t.Errorf("%+v", r)
+		t.Errorf("DescribeConfigs of node.id = %+v; want the read-only value 1", r)
 	}
 	for _, c := range []struct {
 		kind config.Resource
@@ -78,7 +79,8 @@ func TestDescribeConfigs(t *testing.T) {
 		{config.ResourceGroup, "g", kerr.None, ""},
 	} {
 		if r := describeConfigs(n, c.kind, c.name); kerr.Code(r.ErrorCode) != c.want || *r.ErrorMessage != c.text {
-			t.Errorf("%+v: %d %s", c, r.ErrorCode, *r.ErrorMessage)
+			t.Errorf("DescribeConfigs of %v %q = %d, %q; want %d, %q",
+				c.kind, c.name, r.ErrorCode, *r.ErrorMessage, c.want, c.text)
 		}
 	}
 }
@@ -157,7 +159,8 @@ func TestIncrementalAlterConfigs(t *testing.T) {
 			text = *got.ErrorMessage
 		}
 		if got.ResourceName != c.name || kerr.Code(got.ErrorCode) != c.want || text != c.text {
-			t.Errorf("%+v: %d %q", c, got.ErrorCode, text)
+			t.Errorf("IncrementalAlterConfigs of %+v = %q, %d, %q; want %q, %d, %q",
+				c, got.ResourceName, got.ErrorCode, text, c.name, c.want, c.text)
 		}
 		if c.controller {
 			reached++
@@ -190,14 +193,16 @@ func TestIncrementalAlterConfigs(t *testing.T) {
 		},
 	} {
 		if got := alterConfigs(n, c)[0]; kerr.Code(got.ErrorCode) != c.want || *got.ErrorMessage != c.text {
-			t.Errorf("%+v: %d %s", c, got.ErrorCode, *got.ErrorMessage)
+			t.Errorf("IncrementalAlterConfigs of %+v = %d, %q; want %d, %q",
+				c, got.ErrorCode, *got.ErrorMessage, c.want, c.text)
 		}
 	}
 	twice := alteration{config.ResourceTopic, "t", "retention.ms", set, new("5"), 0, "", false}
 	for _, got := range alterConfigs(n, twice, twice) {
 		if kerr.Code(got.ErrorCode) != kerr.InvalidRequest || *got.ErrorMessage != "Each resource must appear "+
 			"at most once." {
-			t.Errorf("%+v", got)
+			t.Errorf("IncrementalAlterConfigs of a repeated resource = %+v; want INVALID_REQUEST with Apache's message",
+				got)
 		}
 	}
 }
@@ -221,7 +226,8 @@ func TestAlterConfigsIsForwarded(t *testing.T) {
 	}
 	resp := adminRequest[*kmsg.AlterConfigsResponse](n, req)
 	if resp.Resources[0].ErrorCode != 0 || kerr.Code(resp.Resources[1].ErrorCode) != kerr.InvalidRequest {
-		t.Errorf("%+v", resp)
+		t.Errorf("AlterConfigs = %+v; want success for the first resource, and INVALID_REQUEST for the second",
+			resp)
 	}
 }
 
@@ -238,7 +244,7 @@ func TestEffectiveTopicConfigFollowsTheImage(t *testing.T) {
 		t.Error("a dynamic producer.id.expiration.ms was not applied")
 	}
 	if c := n.b.settings.TopicConfig(n.b.Image(), "t"); c.MaxMessageBytes != 7 || c.SegmentMs != 9 {
-		t.Errorf("%+v", c)
+		t.Errorf("TopicConfig() = %+v; want MaxMessageBytes 7 and SegmentMs 9", c)
 	}
 	all := map[meta.ConfigResource]struct{}{{Kind: meta.ConfigBroker}: {}}
 	if !n.b.settings.BrokerConfigChanged(&meta.Delta{Configs: all}) ||

@@ -145,7 +145,8 @@ func TestMetadataAdvertisesTheDialledAddress(t *testing.T) {
 			}
 			resp := adminRequest[*kmsg.MetadataResponse](n, kmsg.NewPtrMetadataRequest())
 			if len(resp.Brokers) != c.brokers || resp.Brokers[0].Host != c.want {
-				t.Errorf("%+v", resp.Brokers)
+				t.Errorf("Metadata lists the brokers %+v; want %d, the first at %s",
+					resp.Brokers, c.brokers, c.want)
 			}
 			if host, port, _ := net.SplitHostPort(n.addr); c.want == host && fmt.Sprint(resp.Brokers[0].Port) != port {
 				t.Errorf("port %d", resp.Brokers[0].Port)
@@ -198,14 +199,15 @@ func TestMetadataOfTopics(t *testing.T) {
 		got := resp.Topics[i]
 		if *got.Topic != w.name || kerr.Code(got.ErrorCode) != w.topic || got.IsInternal != w.internal ||
 			len(got.Partitions) != w.nparts {
-			t.Errorf("%s: %+v", w.name, got)
+			t.Errorf("Metadata of %s = %+v; want %+v", w.name, got, w)
 			continue
 		}
 		if w.nparts > 0 {
 			p := got.Partitions[0]
 			if kerr.Code(p.ErrorCode) != w.part || p.Leader != w.leadershipListener || len(p.OfflineReplicas) != w.offline ||
 				p.LeaderEpoch != 5 || got.AuthorizedOperations != topicOperations {
-				t.Errorf("%s: %+v", w.name, got)
+				t.Errorf("Metadata of %s = %+v; want the partition of %+v, in leader epoch 5, and all operations allowed",
+					w.name, got, w)
 			}
 		}
 	}
@@ -243,7 +245,8 @@ func TestMetadataCreatesTopics(t *testing.T) {
 	}
 	if resp := metadataOf(n, "new", "refused", "bad/name"); resp.Topics[0].ErrorCode != 0 ||
 		len(resp.Topics[0].Partitions) != 1 || kerr.Code(resp.Topics[1].ErrorCode) != kerr.UnknownTopicOrPartition {
-		t.Errorf("%+v", resp.Topics)
+		t.Errorf("Metadata = %+v; want the first topic created with one partition, and the second unknown",
+			resp.Topics)
 	}
 	req := kmsg.NewPtrMetadataRequest()
 	q := kmsg.NewMetadataRequestTopic()
@@ -252,7 +255,7 @@ func TestMetadataCreatesTopics(t *testing.T) {
 	req.AllowAutoTopicCreation = false
 	if resp := adminRequest[*kmsg.MetadataResponse](n,
 		req); kerr.Code(resp.Topics[0].ErrorCode) != kerr.UnknownTopicOrPartition {
-		t.Errorf("%+v", resp.Topics)
+		t.Errorf("Metadata without automatic creation = %+v; want UNKNOWN_TOPIC_OR_PARTITION", resp.Topics)
 	}
 	metadataOf(n, offsetsTopic)
 	seen := n.controller.requests()
@@ -260,7 +263,7 @@ func TestMetadataCreatesTopics(t *testing.T) {
 		t.Fatalf("%d requests", len(seen))
 	}
 	if first := seen[0].(*kmsg.CreateTopicsRequest).Topics; len(first) != 2 || first[0].ReplicationFactor != 1 {
-		t.Errorf("%+v", first)
+		t.Errorf("the first CreateTopics request has %+v; want two topics, the first with one replica", first)
 	}
 	o := seen[1].(*kmsg.CreateTopicsRequest).Topics[0]
 	isElsewhere := func(a kmsg.CreateTopicsRequestTopicReplicaAssignment) bool {
@@ -269,7 +272,8 @@ func TestMetadataCreatesTopics(t *testing.T) {
 	if len(o.ReplicaAssignment) != 50 || slices.ContainsFunc(o.ReplicaAssignment, isElsewhere) ||
 		o.NumPartitions != -1 || o.ReplicationFactor != -1 || len(o.Configs) != 3 ||
 		*o.Configs[0].Value != "compact" {
-		t.Errorf("%+v", o)
+		t.Errorf("the topic to create is %+v; want 50 partitions assigned to this broker, and 3 settings that begin with compact",
+			o)
 	}
 }
 
@@ -333,7 +337,7 @@ func TestApiVersionsChecksTheClient(t *testing.T) {
 			t.Fatal(err)
 		}
 		if kerr.Code(resp.ErrorCode) != c.want {
-			t.Errorf("%+v: %v", c, kerr.Code(resp.ErrorCode))
+			t.Errorf("ApiVersions for %+v = %v; want %v", c, kerr.Code(resp.ErrorCode), c.want)
 		}
 	}
 }
@@ -374,16 +378,17 @@ func TestDescribeCluster(t *testing.T) {
 	resp := adminRequest[*kmsg.DescribeClusterResponse](n, req)
 	if resp.ErrorCode != 0 || len(resp.Brokers) != 1 || resp.ControllerID != 1 || resp.ClusterID != "cluster" ||
 		resp.ClusterAuthorizedOperations != clusterOperations {
-		t.Errorf("%+v", resp)
+		t.Errorf("DescribeCluster = %+v; want the id cluster, one broker, the controller 1 and all operations allowed",
+			resp)
 	}
 	req.IncludeFencedBrokers = true
 	if resp = adminRequest[*kmsg.DescribeClusterResponse](n, req); len(resp.Brokers) != 2 || !resp.Brokers[1].IsFenced {
-		t.Errorf("%+v", resp)
+		t.Errorf("DescribeCluster with fenced brokers = %+v; want two brokers, the second fenced", resp)
 	}
 	for kind, want := range map[int8]kerr.Code{2: kerr.MismatchedEndpointType, 9: kerr.UnsupportedEndpointType} {
 		req.EndpointType = kind
 		if resp = adminRequest[*kmsg.DescribeClusterResponse](n, req); kerr.Code(resp.ErrorCode) != want {
-			t.Errorf("%+v", resp)
+			t.Errorf("DescribeCluster for the endpoint type %d = %+v; want %v", kind, resp, want)
 		}
 	}
 }

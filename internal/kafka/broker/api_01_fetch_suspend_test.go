@@ -214,7 +214,8 @@ func TestSuspendedPartitionsWakeAParkedConsumer(t *testing.T) {
 			got := c.receive()
 			if len(got) == 0 || kerr.Code(got[0].ErrorCode) != tc.code ||
 				tc.withRecords > 0 && len(got) != tc.withRecords {
-				t.Errorf("%+v", got)
+				t.Errorf("the parked Fetch got %+v; want the code %v, and %d partitions unless that is 0",
+					got, tc.code, tc.withRecords)
 			}
 		})
 	}

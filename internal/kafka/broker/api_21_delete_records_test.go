@@ -63,7 +63,8 @@ func TestDeleteRecords(t *testing.T) {
 	} {
 		got := c.deleteTo(k.topic, k.offset, int16(i%3))
 		if kerr.Code(got.ErrorCode) != k.code || got.LowWatermark != k.low {
-			t.Errorf("%+v: %+v", k, got)
+			t.Errorf("DeleteRecords of %s up to %d = %+v; want %v and the low watermark %d",
+				k.topic, k.offset, got, k.code, k.low)
 		}
 	}
 	if got := c.fetch("t", 3, 12); kerr.Code(got.ErrorCode) != kerr.OffsetOutOfRange {
@@ -78,7 +79,7 @@ func TestDeletedRecordsStayDeletedOverACrash(t *testing.T) {
 	c := f.dial()
 	c.produce("t", records(10), 9)
 	if got := c.deleteTo("t", 7, 2); got.LowWatermark != 7 {
-		t.Fatalf("%+v", got)
+		t.Fatalf("DeleteRecords = %+v; want the low watermark 7", got)
 	}
 	f.crash()
 	f.run()
@@ -99,7 +100,7 @@ func TestDeleteRecordsWaitsForLiveFollowers(t *testing.T) {
 	c := f.dial()
 	c.produce("t", records(10), 9)
 	if got := c.deleteTo("t", 7, 2); kerr.Code(got.ErrorCode) != kerr.RequestTimedOut {
-		t.Fatalf("%+v", got)
+		t.Fatalf("DeleteRecords = %+v; want REQUEST_TIMED_OUT", got)
 	}
 	p := f.Partition("t", 0)
 	if p.LowWatermarkWaiters() != 0 {
@@ -130,6 +131,6 @@ func TestDeleteRecordsWaitsForLiveFollowers(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := resp.Topics[0].Partitions[0]; got.ErrorCode != 0 || got.LowWatermark != 7 {
-		t.Errorf("%+v", got)
+		t.Errorf("DeleteRecords = %+v; want success with the low watermark 7", got)
 	}
 }

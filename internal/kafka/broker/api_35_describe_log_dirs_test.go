@@ -23,7 +23,7 @@ func logDirsOf(t *testing.T, f *fixture, cl *kgo.Client, topics ...string) map[s
 	}
 	resp, err := req.RequestWith(f.ctx(), cl.Broker(1))
 	if err != nil || resp.ErrorCode != 0 || len(resp.Dirs) != len(f.dirs) {
-		t.Fatalf("%+v %v", resp, err)
+		t.Fatalf("DescribeLogDirs = %+v, %v; want %d directories", resp, err, len(f.dirs))
 	}
 	found := make(map[string]string)
 	for _, d := range resp.Dirs {
@@ -37,7 +37,8 @@ func logDirsOf(t *testing.T, f *fixture, cl *kgo.Client, topics ...string) map[s
 		for _, topic := range d.Topics {
 			for _, p := range topic.Partitions {
 				if p.Size == 0 || p.OffsetLag != 0 || p.IsFuture {
-					t.Errorf("%s: %+v", topic.Topic, p)
+					t.Errorf("DescribeLogDirs has %+v for %s; want a current log with a size and no lag",
+						p, topic.Topic)
 				}
 				found[topic.Topic] = d.Dir
 			}

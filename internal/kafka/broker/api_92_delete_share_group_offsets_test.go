@@ -30,6 +30,6 @@ func TestDeleteShareGroupOffsetsReportsAMovedCoordinatorAtTheTopLevel(t *testing
 	}
 	resp := roundTrip[*kmsg.DeleteShareGroupOffsetsResponse](f.dial(), req, 0)
 	if kerr.Code(resp.ErrorCode) != kerr.NotCoordinator {
-		t.Errorf("%+v", resp)
+		t.Errorf("DeleteShareGroupOffsets = %+v; want NOT_COORDINATOR at the top level", resp)
 	}
 }

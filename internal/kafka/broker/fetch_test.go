@@ -106,7 +106,7 @@ func TestFetchReportsTheDivergingEpoch(t *testing.T) {
 	req.Topics[0].Partitions[0].LastFetchedEpoch = 0
 	got := roundTrip[*kmsg.FetchResponse](c, req, 12).Topics[0].Partitions[0]
 	if got.DivergingEpoch.Epoch != 0 || got.DivergingEpoch.EndOffset != 3 || len(got.RecordBatches) != 0 {
-		t.Errorf("%+v", got)
+		t.Errorf("Fetch = %+v; want no records, and the diverging epoch 0 that ends at 3", got)
 	}
 }
 
@@ -295,7 +295,7 @@ func TestParkedFetchesEndWithTheirTopicAndTheirClient(t *testing.T) {
 	switch code := kerr.Code(resp.Topics[0].Partitions[0].ErrorCode); code {
 	case kerr.UnknownTopicOrPartition, kerr.NotLeaderOrFollower: // the image may come a moment later
 	default:
-		t.Errorf("%v", code)
+		t.Errorf("the parked Fetch got %v; want UNKNOWN_TOPIC_OR_PARTITION or NOT_LEADER_OR_FOLLOWER", code)
 	}
 	if f.Partition("t", 0) != nil {
 		t.Error("the partition is still there")
@@ -438,13 +438,13 @@ func TestHighWatermarkWaitsForFollowers(t *testing.T) {
 	resp := kmsg.NewPtrProduceResponse()
 	resp.Version = 9
 	if err := resp.ReadFrom(c.readBody(true)); err != nil || resp.Topics[0].Partitions[0].ErrorCode != 0 {
-		t.Fatalf("%+v %v", resp, err)
+		t.Fatalf("Produce after the follower's fetch = %+v, %v; want success", resp, err)
 	}
 	short := produceTo("t", 0, -1, records(1))
 	short.TimeoutMillis = 5
 	p := roundTrip[*kmsg.ProduceResponse](c, short, 9).Topics[0].Partitions[0]
 	if kerr.Code(p.ErrorCode) != kerr.RequestTimedOut {
-		t.Errorf("%v", kerr.Code(p.ErrorCode))
+		t.Errorf("Produce with a short timeout = %v; want REQUEST_TIMED_OUT", kerr.Code(p.ErrorCode))
 	}
 	c.send(produceTo("t", 0, -1, records(1)), 9)
 	for f.metrics.ParkedProduce.Load() == 0 {
@@ -453,12 +453,12 @@ func TestHighWatermarkWaitsForFollowers(t *testing.T) {
 	f.apply(leaderChange("t", 2))
 	err := resp.ReadFrom(c.readBody(true))
 	if err != nil || kerr.Code(resp.Topics[0].Partitions[0].ErrorCode) != kerr.NotLeaderOrFollower {
-		t.Fatalf("%+v %v", resp, err)
+		t.Fatalf("Produce across a change of leader = %+v, %v; want NOT_LEADER_OR_FOLLOWER", resp, err)
 	}
 	f.apply(configRecords("t", []string{"min.insync.replicas=2"})...)
 	f.apply(leaderChange("t", 1, 1))
 	if p := c.produce("t", records(1), 9); kerr.Code(p.ErrorCode) != kerr.NotEnoughReplicas {
-		t.Errorf("%v", kerr.Code(p.ErrorCode))
+		t.Errorf("Produce below min.insync.replicas = %v; want NOT_ENOUGH_REPLICAS", kerr.Code(p.ErrorCode))
 	}
 }
 
@@ -523,7 +523,7 @@ func TestInitProducerID(t *testing.T) {
 		req := kmsg.NewPtrInitProducerIDRequest()
 		resp := roundTrip[*kmsg.InitProducerIDResponse](c, req, int16(i%6))
 		if resp.ErrorCode != 0 || resp.ProducerEpoch != 0 || resp.ProducerID < 4000 || seen[resp.ProducerID] {
-			t.Fatalf("%d: %+v", i, resp)
+			t.Fatalf("InitProducerId number %d = %+v; want a new id of at least 4000, in epoch 0", i, resp)
 		}
 		seen[resp.ProducerID] = true
 	}
@@ -537,7 +537,8 @@ func TestInitProducerID(t *testing.T) {
 	req.TransactionalID = new("tx")
 	resp = roundTrip[*kmsg.InitProducerIDResponse](f.dial(), req, 4)
 	if kerr.Code(resp.ErrorCode) != kerr.NotCoordinator {
-		t.Errorf("%v", kerr.Code(resp.ErrorCode))
+		t.Errorf("InitProducerId with a transactional id = %v; want NOT_COORDINATOR",
+			kerr.Code(resp.ErrorCode))
 	}
 }
 
@@ -557,7 +558,7 @@ func TestRecreatedTopicDoesNotReuseTheOldLog(t *testing.T) {
 		t.Errorf("the new topic has the old one's %d records\n%s", end, f.logs)
 	}
 	if p := f.dial().produce("t", records(1), 9); p.ErrorCode != 0 || p.BaseOffset != 0 {
-		t.Errorf("%+v", p)
+		t.Errorf("Produce to the new topic = %+v; want success at offset 0", p)
 	}
 	f.stop()
 	f.img = nil
@@ -648,7 +649,7 @@ func TestTailingConsumersGetWhatIsStored(t *testing.T) {
 			t.Fatal(err)
 		}
 		if r := p.produce("t", b, 9); r.ErrorCode != 0 || r.BaseOffset != int64(i) {
-			t.Fatalf("%+v", r)
+			t.Fatalf("Produce = %+v; want success at offset %d", r, i)
 		}
 	}
 	wg.Wait()

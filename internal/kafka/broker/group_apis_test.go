@@ -106,7 +106,7 @@ func (s *groupSession) do(req kmsg.Request) kmsg.Response {
 	resp, err := s.cl.Broker(1).Request(s.f.ctx(), req)
 	if err != nil {
 		if !strings.Contains(err.Error(), "request key is unknown") {
-			s.t.Errorf("%s %T: %v", s.label, req, err)
+			s.t.Errorf("%s: the %T failed: %v; want a response, or an unknown request key", s.label, req, err)
 		}
 		return nil
 	}

@@ -101,7 +101,8 @@ func TestProduceRefusals(t *testing.T) {
 			}
 			if c.topic == "compacted" && c.want != kerr.None &&
 				*p.ErrorRecords[0].ErrorMessage != "Compacted topic cannot accept message without key in topic partition compacted-0" {
-				t.Errorf("%+v", p.ErrorRecords)
+				t.Errorf("Produce has the record errors %+v; want Apache's message about a missing key",
+					p.ErrorRecords)
 			}
 			if c.want != kerr.None && (p.BaseOffset != -1 || p.LogAppendTime != -1) {
 				t.Errorf("an error with offset %d, time %d", p.BaseOffset, p.LogAppendTime)

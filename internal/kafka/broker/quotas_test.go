@@ -50,7 +50,7 @@ func TestProduceQuota(t *testing.T) {
 	for range 3 {
 		resp := roundTrip[*kmsg.ProduceResponse](c, req, 9)
 		if resp.Topics[0].Partitions[0].ErrorCode != 0 {
-			t.Fatalf("%+v", resp)
+			t.Fatalf("Produce = %+v; want success", resp)
 		}
 		throttle += time.Duration(resp.ThrottleMillis) * time.Millisecond
 		if throttle > 0 {
@@ -252,7 +252,8 @@ func TestDescribeClientQuotas(t *testing.T) {
 		req.Components, req.Strict = q.comps, q.strict
 		resp := roundTrip[*kmsg.DescribeClientQuotasResponse](f.dial(), req, 1)
 		if kerr.Code(resp.ErrorCode) != q.code || len(resp.Entries) != q.entries {
-			t.Errorf("%s: %+v", q.name, resp)
+			t.Errorf("%s: DescribeClientQuotas = %+v; want %v and %d entries",
+				q.name, resp, q.code, q.entries)
 		}
 	}
 }
@@ -286,7 +287,7 @@ func TestQuotaOfZero(t *testing.T) {
 	stopped := f.client(kgo.ClientID(name), kgo.DisableIdempotentWrite())
 	resp, err := produceTo("t", 0, 1, records(5)).RequestWith(f.ctx(), stopped)
 	if err != nil || resp.Topics[0].Partitions[0].ErrorCode != 0 || resp.ThrottleMillis <= 0 {
-		t.Fatalf("%+v %v", resp, err)
+		t.Fatalf("Produce with a quota of zero = %+v, %v; want success with a throttle time", resp, err)
 	}
 	c := f.dial()
 	if r := roundTrip[*kmsg.ProduceResponse](c, produceTo("t", 0, 1, records(5)), 9); r.ThrottleMillis != 0 {

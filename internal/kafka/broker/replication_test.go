@@ -63,7 +63,7 @@ func TestIdlePartitionLeavesAFollowersFetchesUntilItChanges(t *testing.T) {
 	roundTrip[*kmsg.ProduceResponse](f.dial(), produceTo("t", 0, 1, records(2)), 9)
 	resp := kmsg.FetchResponse{Version: 13}
 	if err := resp.ReadFrom(follower.readBody(true)); err != nil || len(resp.Topics[0].Partitions[0].RecordBatches) == 0 {
-		t.Fatalf("%+v, %v", resp, err)
+		t.Fatalf("the follower's Fetch = %+v, %v; want the new records", resp, err)
 	}
 }
 

@@ -38,7 +38,8 @@ func TestTelemetry(t *testing.T) {
 	subscription := roundTrip[*kmsg.GetTelemetrySubscriptionsResponse](c, ask, 0)
 	if subscription.ErrorCode != 0 || subscription.ClientInstanceID == ([16]byte{}) || subscription.PushIntervalMillis != 100 ||
 		subscription.TelemetryMaxBytes != 2000 || len(subscription.RequestedMetrics) != 1 || len(subscription.AcceptedCompressionTypes) != 4 {
-		t.Fatalf("%+v", subscription)
+		t.Fatalf("GetTelemetrySubscriptions = %+v; want an instance id, 100 ms, 2000 bytes, one metric and four codecs",
+			subscription)
 	}
 	push := func(id [16]byte, sub int32, codec int8, metrics []byte) kerr.Code {
 		req := kmsg.NewPtrPushTelemetryRequest()
@@ -60,7 +61,7 @@ func TestTelemetry(t *testing.T) {
 	var got []obs.Sample
 	f.CollectClientMetrics(func(s obs.Sample) { got = append(got, s) })
 	if len(got) != 1 || got[0].Value != 7.5 || got[0].Desc.Name != "org_apache_kafka_lag_max" {
-		t.Errorf("%+v", got)
+		t.Errorf("CollectClientMetrics() gave %+v; want only org_apache_kafka_lag_max = 7.5", got)
 	}
 	many := gaugeOf("a", 1)
 	for range 3 {

@@ -56,11 +56,11 @@ func TestReassignments(t *testing.T) {
 	list := kmsg.NewPtrListPartitionReassignmentsRequest()
 	got := do[*kmsg.ListPartitionReassignmentsResponse](f, list)
 	if len(got.Topics) != 1 || len(got.Topics[0].Partitions) != 1 {
-		t.Fatalf("%+v", got)
+		t.Fatalf("ListPartitionReassignments = %+v; want one partition", got)
 	}
 	p := got.Topics[0].Partitions[0]
 	if len(p.Replicas) != 3 || p.AddingReplicas[0] != 3 || p.RemovingReplicas[0] != 1 {
-		t.Errorf("%+v", p)
+		t.Errorf("ListPartitionReassignments has %+v; want three replicas, adding 3 and removing 1", p)
 	}
 	for _, part := range []int32{0, 1} {
 		ask := kmsg.NewListPartitionReassignmentsRequestTopic()

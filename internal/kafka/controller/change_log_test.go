@@ -37,7 +37,7 @@ func TestLosingALeaderWarnsUnlessItHasRestartedCleanly(t *testing.T) {
 		leaderless := &meta.Partition{Leader: meta.NoNode, Replicas: replicas, ELR: c.eligible}
 		changes.logTopic(&meta.Topic{Partitions: []*meta.Partition{led}}, &meta.Topic{Partitions: []*meta.Partition{leaderless}})
 		if !strings.Contains(out.String(), c.want+` msg="partition has no leader`) {
-			t.Errorf("%s: %s", name, &out)
+			t.Errorf("%s: logTopic() wrote %s; want \"partition has no leader\" with %s", name, &out, c.want)
 		}
 	}
 }

@@ -256,7 +256,8 @@ func TestFencingOfBrokers(t *testing.T) {
 	}
 	for _, p := range img.Topic("t").Partitions {
 		if p.Leader != 1 || !slices.Equal(p.ISR, []meta.NodeID{1}) {
-			t.Errorf("%+v", p)
+			t.Errorf("after broker 2 was fenced, a partition is %+v; want broker 1 as the leader and the whole ISR",
+				p)
 		}
 	}
 	f.advance(time.Minute)
@@ -286,12 +287,12 @@ func TestAllocateProducerIDs(t *testing.T) {
 	for i := range int64(3) {
 		r := do[*kmsg.AllocateProducerIDsResponse](f, req)
 		if r.ErrorCode != 0 || r.ProducerIDStart != i*1000 || r.ProducerIDLen != 1000 {
-			t.Errorf("%+v", r)
+			t.Errorf("AllocateProducerIds = %+v; want 1000 ids from %d", r, i*1000)
 		}
 	}
 	req.BrokerEpoch++
 	if r := do[*kmsg.AllocateProducerIDsResponse](f, req); r.ErrorCode != int16(kerr.StaleBrokerEpoch) {
-		t.Errorf("%+v", r)
+		t.Errorf("AllocateProducerIds with another broker epoch = %+v; want STALE_BROKER_EPOCH", r)
 	}
 }
 

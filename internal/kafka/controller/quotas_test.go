@@ -92,9 +92,9 @@ func TestQuotaOfAnUnknownHost(t *testing.T) {
 	e := f.setQuota("ip", "no.such.host.invalid", "connection_creation_rate", 2)
 	if e.ErrorCode != int16(kerr.InvalidRequest) || e.ErrorMessage == nil ||
 		*e.ErrorMessage != "no.such.host.invalid is not a valid IP or resolvable host." {
-		t.Errorf("%+v", e)
+		t.Errorf("setting the quota of an unknown host = %+v; want INVALID_REQUEST with Apache's message", e)
 	}
 	if e := f.setQuota("ip", "10.0.0.1", "connection_creation_rate", 2); e.ErrorCode != 0 {
-		t.Errorf("%+v", e)
+		t.Errorf("setting the quota of an address = %+v; want success", e)
 	}
 }

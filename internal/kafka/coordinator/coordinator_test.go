@@ -429,7 +429,7 @@ func TestApacheSegmentsLoad(t *testing.T) {
 			{29, "gold-txn-1", "Empty", nil},
 		} {
 			if d := ask[*group.Described](t, g, want.n, &group.Describe{Group: want.id}); d.State != want.state {
-				t.Errorf("%s: %+v", want.id, d)
+				t.Errorf("Describe of %s = %+v; want the state %s", want.id, d, want.state)
 			}
 			var at []int64
 			for _, o := range ask[*group.Fetched](t, g, want.n, fetchRequest(want.id)).Offsets {

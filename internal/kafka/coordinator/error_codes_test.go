@@ -60,7 +60,7 @@ func TestAReloadDoesNotShortenAListing(t *testing.T) {
 		synctest.Wait()
 		g.Lead(0, 1, log)
 		if got := <-reply; got.Code != kerr.CoordinatorLoadInProgress {
-			t.Errorf("%+v", got)
+			t.Errorf("List during a reload = %+v; want COORDINATOR_LOAD_IN_PROGRESS", got)
 		}
 	})
 }

@@ -41,6 +41,6 @@ func TestCleanerSettings_FitTheMemoryLimit(t *testing.T) {
 	s := cleanerSettings{threads: 8, keyMapBytes: 1 << 30, bufferBytes: 1 << 30}
 	s.fit(256 << 20)
 	if s.threads != 2 || s.keyMapBytes != 32<<20 || s.bufferBytes != 4<<20 {
-		t.Errorf("%+v", s)
+		t.Errorf("fit(256 MiB) left %+v; want 2 threads, a key map of 32 MiB and a buffer of 4 MiB", s)
 	}
 }

@@ -71,7 +71,7 @@ func TestSecondDeletionOfALogKeepsTheDirectoryOnline(t *testing.T) {
 	f.DeleteLog(f.Partition("t", 0))
 	f.Checkpoint()
 	if err := f.Health(); err != nil {
-		t.Fatalf("%v\n%s", err, f.logs)
+		t.Fatalf("Health() = %v; want nil\n%s", err, f.logs)
 	}
 	if f.host("t"); f.Partition("t", 0).Offline() {
 		t.Errorf("the replica cannot be created again\n%s", f.logs)

@@ -151,7 +151,7 @@ func TestACopyIsToldFromItsOriginal(t *testing.T) {
 	}
 	for path, want := range map[string]bool{original: false, copied: known && born.Unix() > 0} {
 		if s, err := survey.Dir(vfs.OS(), path); err != nil || s.Copied != want {
-			t.Errorf("%s: %+v, %v", path, s, err)
+			t.Errorf("survey.Dir(%s) = %+v, %v; want Copied to be %v", path, s, err, want)
 		}
 	}
 }

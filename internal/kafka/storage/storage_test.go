@@ -93,7 +93,7 @@ func TestFormatAgainstApache(t *testing.T) {
 		}
 		p, err := sidefile.LoadProperties(fsys, "/d")
 		if err != nil || p.ClusterID != cluster || p.NodeID != 1 || p.Version != 1 {
-			t.Errorf("%+v %v", p, err)
+			t.Errorf("LoadProperties() = %+v, %v; want the cluster %v, node 1 and version 1", p, err, cluster)
 		}
 		if c.o.InitialControllers != "" && p.DirectoryID != "Oq_AWqS9SQy28lWvNFLq2g" {
 			t.Error("the directory id is not the one in --initial-controllers:", p.DirectoryID)

@@ -19,7 +19,8 @@ func TestDigestServer(t *testing.T) {
 	s := rfcServer()
 	proof, done, err := s.Step([]byte(rfcResponse))
 	if string(proof) != "rspauth=ea40f60335c427b5527b84dbabcdfffd" || !done || s.Principal() != "chris" {
-		t.Fatalf("%s, %v", proof, err)
+		t.Fatalf("Step() = %s, %v, %v for the user %q; want the RFC's proof for chris",
+			proof, done, err, s.Principal())
 	}
 	for old, changed := range map[string]string{
 		"chris": "eve", "d388": "0388", "OA6MG9": "other", "00000001": "00000002", "imap": "smtp",
@@ -47,7 +48,7 @@ func TestDigestClient(t *testing.T) {
 			token, _, _ = server.Step(token)
 		}
 		if _, done, err := client.Step(append(token, c.garble...)); done != c.want {
-			t.Errorf("%+v: %v", c, err)
+			t.Errorf("%+v: the last Step() = done %v, %v; want done %v", c, done, err, c.want)
 		}
 	}
 }

@@ -17,7 +17,7 @@ func TestADisabledMechanismIsNotServed(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := NewServer(section, map[string]string{jvmsecurity.FileProperty: path}); (err == nil) != served {
-			t.Errorf("%q: %v", list, err)
+			t.Errorf("NewServer() with %q disabled = %v; want success: %v", list, err, served)
 		}
 	}
 }
