@@ -13,6 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
@@ -105,7 +106,7 @@ func TestFaults_CutMetadataLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	const name = "/a/__cluster_metadata-0/00000000000000000000.log"
-	log := seglog.TopicPartition{Topic: "__cluster_metadata"}
+	log := ident.TopicPartition{Topic: "__cluster_metadata"}
 	if _, ok, err := seglog.TruncateAtDamage(m, "/a", log); ok || err != nil {
 		t.Fatal("cut a good log", err)
 	}

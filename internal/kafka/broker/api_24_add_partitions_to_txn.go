@@ -9,7 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/txn"
-	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
@@ -98,14 +98,14 @@ func (b *Broker) addPartitionsToTxn(in *txn.AddPartitions, reply func(txnclient.
 		return
 	}
 	submitToTxn(b, in.ID, in, func(out *txn.AddPartitionsReply) {
-		missing := map[seglog.TopicPartition]bool{}
+		missing := map[ident.TopicPartition]bool{}
 		for _, t := range out.Missing {
 			for _, n := range t.Partitions {
-				missing[seglog.TopicPartition{Topic: t.Topic, Partition: n}] = true
+				missing[ident.TopicPartition{Topic: t.Topic, Partition: n}] = true
 			}
 		}
 		reply(func(topic string, partition int32) kerr.Code {
-			if out.Code == kerr.None && missing[seglog.TopicPartition{Topic: topic, Partition: partition}] {
+			if out.Code == kerr.None && missing[ident.TopicPartition{Topic: topic, Partition: partition}] {
 				return kerr.TransactionAbortable
 			}
 			return out.Code

@@ -3,7 +3,7 @@ package broker
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
 
@@ -11,12 +11,12 @@ import (
 // that does not exist here yet will be created in the requested directory. If a partition is named twice, the
 // last entry counts.
 func (b *Broker) serveAlterReplicaLogDirs(r *wire.Request, req *kmsg.AlterReplicaLogDirsRequest) {
-	targetDirs := map[seglog.TopicPartition]string{}
-	var order []seglog.TopicPartition
+	targetDirs := map[ident.TopicPartition]string{}
+	var order []ident.TopicPartition
 	for _, d := range req.Dirs {
 		for _, t := range d.Topics {
 			for _, n := range t.Partitions {
-				tp := seglog.TopicPartition{Topic: t.Topic, Partition: n}
+				tp := ident.TopicPartition{Topic: t.Topic, Partition: n}
 				if _, known := targetDirs[tp]; !known {
 					order = append(order, tp)
 				}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/logdirs"
 	"github.com/kalda/kalda/internal/kafka/wire"
@@ -50,14 +50,14 @@ func logDirFilter(topics []kmsg.DescribeLogDirsRequestTopic) func(*Partition) bo
 	if topics == nil {
 		return func(*Partition) bool { return true }
 	}
-	wanted := make(map[seglog.TopicPartition]bool)
+	wanted := make(map[ident.TopicPartition]bool)
 	for _, t := range topics {
 		for _, n := range t.Partitions {
-			wanted[seglog.TopicPartition{Topic: t.Topic, Partition: n}] = true
+			wanted[ident.TopicPartition{Topic: t.Topic, Partition: n}] = true
 		}
 	}
 	return func(p *Partition) bool {
-		return wanted[seglog.TopicPartition{Topic: p.Topic(), Partition: p.Number()}]
+		return wanted[ident.TopicPartition{Topic: p.Topic(), Partition: p.Number()}]
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
@@ -29,22 +29,22 @@ type deletion struct {
 // deletions holds the deletions that have not ended.
 type deletions struct {
 	mu     sync.Mutex
-	byName map[seglog.TopicPartition][]deletion // by the result of foldCase; oldest first
+	byName map[ident.TopicPartition][]deletion // by the result of foldCase; oldest first
 }
 
-func foldCase(name seglog.TopicPartition) seglog.TopicPartition {
+func foldCase(name ident.TopicPartition) ident.TopicPartition {
 	name.Topic = strings.ToLower(name.Topic)
 	return name
 }
 
 // inAnyCase returns the deletions whose names differ from the given one at most in case.
-func (ds *deletions) inAnyCase(name seglog.TopicPartition) []deletion {
+func (ds *deletions) inAnyCase(name ident.TopicPartition) []deletion {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
 	return slices.Clone(ds.byName[foldCase(name)])
 }
 
-func (ds *deletions) of(name seglog.TopicPartition) []deletion {
+func (ds *deletions) of(name ident.TopicPartition) []deletion {
 	return slices.DeleteFunc(ds.inAnyCase(name), func(x deletion) bool { return nameOf(x.p) != name })
 }
 
@@ -92,7 +92,7 @@ func (s *Set) AnnounceDeletion(p *partition.Partition) {
 }
 
 // isDeleting reports whether d may have a folder of that name whose deletion has not ended.
-func (d *Dir) isDeleting(name seglog.TopicPartition) bool {
+func (d *Dir) isDeleting(name ident.TopicPartition) bool {
 	return slices.ContainsFunc(d.set.deletions.of(name), func(x deletion) bool { return x.dir == d })
 }
 
@@ -111,7 +111,7 @@ func (d *Dir) awaitsDeletion(p *partition.Partition) bool {
 
 // AwaitDeletion returns once no log of that name is being deleted. It returns partition.ErrStalled if a
 // deletion waits for a directory that hangs.
-func (s *Set) AwaitDeletion(name seglog.TopicPartition) error {
+func (s *Set) AwaitDeletion(name ident.TopicPartition) error {
 	pending := s.deletions.of(name)
 	var dirs []partition.Dir
 	for _, x := range pending {
@@ -177,7 +177,7 @@ func (s *Set) cancelOpening(p *partition.Partition) {
 	}
 }
 
-func (d *Dir) forgetLoadedHW(name seglog.TopicPartition) {
+func (d *Dir) forgetLoadedHW(name ident.TopicPartition) {
 	d.set.WithPlacementLock(func() { delete(d.loadedHW, name) })
 }
 

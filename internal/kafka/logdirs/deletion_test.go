@@ -4,16 +4,16 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/core/startup"
-	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 func TestOfflineReplicaThatIsAssignedAgainGetsALogBesideAHungDirectory(t *testing.T) {
 	faults := vfstest.NewFaults(vfs.NewMem())
 	f := newFixture(t, func(c *Config) {
 		c.FS, c.Paths = faults, []string{"/one", "/two"}
-		c.Offline = startup.OfflineReplicas{seglog.TopicPartition{Topic: "t"}: {TopicID: topicID("t")}}
+		c.Offline = startup.OfflineReplicas{ident.TopicPartition{Topic: "t"}: {TopicID: topicID("t")}}
 	})
 	f.createTopic("t", 1000)
 	removed := f.Partition("t", 0)

@@ -14,6 +14,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
@@ -29,12 +30,12 @@ type Dir struct {
 
 	partitionCount     atomic.Int32 // partitions placed here
 	failed             atomic.Bool
-	stalled, probing   atomic.Bool                            // an operation hangs; probeSpace is running
-	checksUntilNotFull atomic.Int32                           // positive while the directory counts as full
-	errorLoggedMs      atomic.Int64                           // see shouldLog
-	loadedHW           map[seglog.TopicPartition]batch.Offset // checkpointed high watermarks of unopened logs
-	postponedCount     atomic.Int32                           // len(postponed), for readers without the lock
-	unopenedRecovered  bool                                   // guarded by Set.placementMu
+	stalled, probing   atomic.Bool                           // an operation hangs; probeSpace is running
+	checksUntilNotFull atomic.Int32                          // positive while the directory counts as full
+	errorLoggedMs      atomic.Int64                          // see shouldLog
+	loadedHW           map[ident.TopicPartition]batch.Offset // checkpointed high watermarks of unopened logs
+	postponedCount     atomic.Int32                          // len(postponed), for readers without the lock
+	unopenedRecovered  bool                                  // guarded by Set.placementMu
 
 	doubtFileMu    sync.Mutex                 // held while the file of doubts is written; guards the next two
 	savedDoubts    seglog.Doubts              // what that file holds at least
@@ -51,7 +52,7 @@ type Dir struct {
 
 	retentionDue chan struct{} // see ScheduleRetention
 
-	fileErrors sync.Map // the latest *diskwatch.FileError of each log, by seglog.TopicPartition
+	fileErrors sync.Map // the latest *diskwatch.FileError of each log, by ident.TopicPartition
 	strays     []string // folder names; owned by the caller of SetAside and DeleteOldFolders
 
 	adoptedFutures sync.Map // partitions whose future log must be promoted before their log is opened
@@ -68,8 +69,8 @@ func DirOf(p *partition.Partition) *Dir {
 	return d
 }
 
-func nameOf(p *partition.Partition) seglog.TopicPartition {
-	return seglog.TopicPartition{Topic: p.Topic(), Partition: p.Number()}
+func nameOf(p *partition.Partition) ident.TopicPartition {
+	return ident.TopicPartition{Topic: p.Topic(), Partition: p.Number()}
 }
 
 // openDisk changes nothing that the directories share.

@@ -10,6 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/core/startup"
 	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
@@ -63,7 +64,7 @@ func (d *Dir) loadDoubts() (err error) {
 	return nil
 }
 
-func (s *Set) raiseDoubt(name seglog.TopicPartition, level replica.Doubt) {
+func (s *Set) raiseDoubt(name ident.TopicPartition, level replica.Doubt) {
 	if level > s.doubts[name] {
 		s.doubts[name] = level
 	}
@@ -108,7 +109,7 @@ func (s *Set) AssignDoubts(
 // count: that of an older topic of the same name, and a folder whose topic id cannot be read. A transient
 // error is retried until the deadline, because a replica that is needlessly in doubt must wait for all other
 // replicas before it can lead.
-func (s *Set) hasLogOnDisk(name seglog.TopicPartition, id meta.UUID, deadline time.Time) bool {
+func (s *Set) hasLogOnDisk(name ident.TopicPartition, id meta.UUID, deadline time.Time) bool {
 	return slices.ContainsFunc(s.dirs, func(d *Dir) bool {
 		if has := !d.Failed() && d.disk.Has(name.Topic, name.Partition); !has || id == (meta.UUID{}) {
 			return has
@@ -126,7 +127,7 @@ func (s *Set) hasLogOnDisk(name seglog.TopicPartition, id meta.UUID, deadline ti
 // no longer exist.
 func (s *Set) forgetSettledDoubts() {
 	s.placementMu.Lock()
-	maps.DeleteFunc(s.doubts, func(name seglog.TopicPartition, _ replica.Doubt) bool {
+	maps.DeleteFunc(s.doubts, func(name ident.TopicPartition, _ replica.Doubt) bool {
 		if p := s.hostedPartition(name); p != nil {
 			return p.DoubtSettled()
 		}

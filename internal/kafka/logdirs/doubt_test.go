@@ -10,6 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
@@ -37,7 +38,7 @@ func TestFolderWhoseTopicIDCannotBeReadIsInDoubt(t *testing.T) {
 
 func TestDoubtIsSavedAgainAfterAFailedSaveHasRemovedIt(t *testing.T) {
 	lost := replica.DoubtLost.Stored()
-	a, b := seglog.TopicPartition{Topic: "a"}, seglog.TopicPartition{Topic: "b"}
+	a, b := ident.TopicPartition{Topic: "a"}, ident.TopicPartition{Topic: "b"}
 	for name, between := range map[string]seglog.Doubts{"shorter list": {a: lost}, "no list": {}} {
 		for _, writeFails := range []bool{false, true} {
 			faults := vfstest.NewFaults(vfs.OS())

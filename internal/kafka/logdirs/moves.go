@@ -12,6 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/core/quota"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
@@ -364,7 +365,7 @@ func (s *Set) cancelMove(p *partition.Partition) {
 
 // resumeMoves continues the moves that the last stop interrupted.
 func (s *Set) resumeMoves(parts []*partition.Partition) {
-	destinations := map[seglog.TopicPartition]*Dir{}
+	destinations := map[ident.TopicPartition]*Dir{}
 	for _, d := range s.onlineDirs() {
 		for _, name := range d.disk.UnopenedFutures() {
 			destinations[name] = d
@@ -385,7 +386,7 @@ const maxPreferredDirs = 10_000
 // Move starts moving a replica to the directory at path, or remembers the directory for a replica that is not
 // hosted yet. mustReport is true if Move has cancelled an earlier move whose destination was already reported
 // to the controller. The caller must then call ReportAssignments.
-func (s *Set) Move(name seglog.TopicPartition, path string) (code kerr.Code, mustReport bool) {
+func (s *Set) Move(name ident.TopicPartition, path string) (code kerr.Code, mustReport bool) {
 	dir, known := s.Find(path)
 	switch {
 	case !seglog.FutureNameFits(name.Topic, name.Partition):

@@ -4,7 +4,7 @@ import (
 	"maps"
 
 	"github.com/kalda/kalda/internal/core/startup"
-	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
@@ -20,8 +20,8 @@ func (s *Set) KeepsOffline(p *partition.Partition) bool {
 // offlineReplicas returns what is left of Config.Offline. The caller must not change it.
 func (s *Set) offlineReplicas() startup.OfflineReplicas { return *s.offline.Load() }
 
-func (s *Set) offlineNames() map[seglog.TopicPartition]bool {
-	names := map[seglog.TopicPartition]bool{}
+func (s *Set) offlineNames() map[ident.TopicPartition]bool {
+	names := map[ident.TopicPartition]bool{}
 	for name := range s.offlineReplicas() {
 		names[name] = true
 	}
@@ -31,7 +31,7 @@ func (s *Set) offlineNames() map[seglog.TopicPartition]bool {
 // forgetOffline frees the name of an offline replica that no longer exists, and was never hosted. The caller
 // holds the placement lock. The deletion of a hosted replica takes the same steps, but waits for the disks
 // without that lock.
-func (s *Set) forgetOffline(name seglog.TopicPartition) {
+func (s *Set) forgetOffline(name ident.TopicPartition) {
 	if !s.unlistOffline(name) {
 		return
 	}
@@ -43,7 +43,7 @@ func (s *Set) forgetOffline(name seglog.TopicPartition) {
 
 // unlistOffline takes a name out of the offline replicas, and reports whether it has done so. The caller
 // holds the placement lock.
-func (s *Set) unlistOffline(name seglog.TopicPartition) bool {
+func (s *Set) unlistOffline(name ident.TopicPartition) bool {
 	if r, listed := s.offlineReplicas()[name]; !listed || r.BlocksName {
 		return false
 	}
@@ -54,7 +54,7 @@ func (s *Set) unlistOffline(name seglog.TopicPartition) bool {
 }
 
 // clearOffline renames what an offline replica has left in d to a stray, and drops its checkpoint entries.
-func (d *Dir) clearOffline(name seglog.TopicPartition) {
+func (d *Dir) clearOffline(name ident.TopicPartition) {
 	const message = "renamed a partition folder to -stray: its replica was offline, and has been removed"
 	if err := d.disk.RelistOffline(name); err != nil {
 		d.set.log.Error("cannot list a log directory", "path", d.path, "error", err)

@@ -11,6 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/startup"
 	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
@@ -216,7 +217,7 @@ func (s *Set) mayHaveFuture(p *partition.Partition) bool {
 // readTopicID calls read, which returns the topic id in the folder of a log or a future log. It retries a
 // transient error until the deadline.
 func (s *Set) readTopicID(
-	read func(string, int32) ([16]byte, error), name seglog.TopicPartition, deadline time.Time,
+	read func(string, int32) ([16]byte, error), name ident.TopicPartition, deadline time.Time,
 ) (meta.UUID, error) {
 	found, err := read(name.Topic, name.Partition)
 	for isTransient(err) && time.Now().Before(deadline) && clock.Sleep(s.stop, healthInterval) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/startup"
-	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/kafka/storage"
 )
@@ -26,7 +26,7 @@ func (s *Set) reviewOffline() {
 	}
 	now := storage.Running{
 		Image: s.cfg.Image(), AnyDirFailed: s.anyFailed.Load(), Offline: s.offlineReplicas(),
-		Due: map[seglog.TopicPartition]bool{},
+		Due: map[ident.TopicPartition]bool{},
 	}
 	due := s.dueForReview(now.Image)
 	if len(due) == 0 {
@@ -109,7 +109,7 @@ func (s *Set) correctFiles(review *storage.Review, admitted []*partition.Partiti
 	if err := review.CorrectFolders(); err != nil {
 		return err
 	}
-	var names []seglog.TopicPartition
+	var names []ident.TopicPartition
 	for _, p := range admitted {
 		names = append(names, nameOf(p))
 	}

@@ -3,7 +3,7 @@ package logdirs
 import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/startup"
-	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
@@ -36,7 +36,7 @@ func (s *Set) ApplyRemovals(removals *startup.Removals, img *meta.Image) {
 	}
 }
 
-func (d *Dir) applyFate(name seglog.TopicPartition, fate startup.Fate, remove func(string, int32) error) {
+func (d *Dir) applyFate(name ident.TopicPartition, fate startup.Fate, remove func(string, int32) error) {
 	switch fate {
 	case startup.Reassigned:
 		d.set.formerReplicas[name] = true

@@ -23,6 +23,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/reserve"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/kafka/replication/peerlog"
 	"github.com/kalda/kalda/internal/kafka/storage"
@@ -128,17 +129,17 @@ type Set struct {
 
 	placementMu placementLock // held while logs are opened or renamed, or the table changes
 	// preferredDirs holds what AlterReplicaLogDirs asked for replicas that are not hosted yet.
-	preferredDirs map[seglog.TopicPartition]*Dir
+	preferredDirs map[ident.TopicPartition]*Dir
 
 	offline atomic.Pointer[startup.OfflineReplicas] // replaced under placementMu
 	// reviewed has the offline replicas that reviewOffline has judged, and whether another one had taken over.
-	reviewed   map[seglog.TopicPartition]bool
+	reviewed   map[ident.TopicPartition]bool
 	limitedLog *slog.Logger
 	// formerReplicas holds the folders of replicas that were moved away. placementMu guards it.
 	formerReplicas startup.Unassigned
 
-	doubts       map[seglog.TopicPartition]replica.Doubt // see doubt.go
-	doubtsToSave atomic.Pointer[doubtList]               // replaced under placementMu
+	doubts       map[ident.TopicPartition]replica.Doubt // see doubt.go
+	doubtsToSave atomic.Pointer[doubtList]              // replaced under placementMu
 }
 
 // Open locks and lists the directories, and reads no log. An unusable directory is left offline as long as
@@ -147,11 +148,11 @@ func Open(cfg Config) (*Set, error) {
 	s := &Set{
 		placementMu: make(placementLock, 1),
 		cfg:         cfg, log: cfg.Log, stop: make(chan struct{}),
-		preferredDirs: map[seglog.TopicPartition]*Dir{}, doubts: map[seglog.TopicPartition]replica.Doubt{},
+		preferredDirs: map[ident.TopicPartition]*Dir{}, doubts: map[ident.TopicPartition]replica.Doubt{},
 	}
 	s.offline.Store(&cfg.Offline)
-	s.reviewed, s.limitedLog = map[seglog.TopicPartition]bool{}, obs.RateLimited(cfg.Log)
-	s.deletions.byName = map[seglog.TopicPartition][]deletion{}
+	s.reviewed, s.limitedLog = map[ident.TopicPartition]bool{}, obs.RateLimited(cfg.Log)
+	s.deletions.byName = map[ident.TopicPartition][]deletion{}
 	s.doubtsToSave.Store(&doubtList{})
 	s.formerReplicas = startup.Unassigned{}
 	maps.Copy(s.formerReplicas, cfg.Unassigned)

@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/platform"
 )
@@ -46,7 +46,7 @@ func TestSnapshotsFollowAMovedLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, _ := startTwoDirs(t)
 		f.Start()
-		f.Move(seglog.TopicPartition{Topic: "t"}, "/one")
+		f.Move(ident.TopicPartition{Topic: "t"}, "/one")
 		time.Sleep(10 * time.Second)
 		f.appendOne("t")
 		time.Sleep(6 * time.Second)

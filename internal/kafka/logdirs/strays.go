@@ -6,7 +6,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/startup"
-	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
@@ -45,11 +45,11 @@ func (s *Set) RenameCaseVariantsToStrays(img *meta.Image) {
 		if !d.disk.IgnoresCase() {
 			continue
 		}
-		assigned, folded := map[seglog.TopicPartition]bool{}, map[string]bool{}
+		assigned, folded := map[ident.TopicPartition]bool{}, map[string]bool{}
 		for t := range img.Topics() {
 			for n, p := range t.Partitions {
 				if slices.Contains(p.Replicas, s.cfg.NodeID) {
-					name := seglog.TopicPartition{Topic: t.Name, Partition: int32(n)}
+					name := ident.TopicPartition{Topic: t.Name, Partition: int32(n)}
 					assigned[name], folded[strings.ToLower(name.String())] = true, true
 				}
 			}
@@ -63,7 +63,7 @@ func (s *Set) RenameCaseVariantsToStrays(img *meta.Image) {
 }
 
 // RenameUnopenedToStray renames a log to a stray. The log's partition must not be hosted.
-func (s *Set) RenameUnopenedToStray(name seglog.TopicPartition) error {
+func (s *Set) RenameUnopenedToStray(name ident.TopicPartition) error {
 	s.placementMu.Lock()
 	defer s.placementMu.Unlock()
 	for _, d := range s.onlineDirs() {
@@ -80,7 +80,7 @@ func (s *Set) RenameUnopenedToStray(name seglog.TopicPartition) error {
 	return nil
 }
 
-func (s *Set) hostedPartition(name seglog.TopicPartition) *partition.Partition {
+func (s *Set) hostedPartition(name ident.TopicPartition) *partition.Partition {
 	return s.cfg.Table().Topic(name.Topic).Partition(name.Partition)
 }
 
@@ -113,7 +113,7 @@ func (s *Set) renameFuturesOfOlderTopic(p *partition.Partition) {
 }
 
 // hasSourceOfFuture reports whether the log from which a future log in d was copied still exists.
-func (s *Set) hasSourceOfFuture(d *Dir, name seglog.TopicPartition) bool {
+func (s *Set) hasSourceOfFuture(d *Dir, name ident.TopicPartition) bool {
 	id, err := d.disk.FutureTopicID(name.Topic, name.Partition)
 	return err == nil && slices.ContainsFunc(s.onlineDirs(), func(other *Dir) bool {
 		if !other.disk.Has(name.Topic, name.Partition) {
@@ -143,7 +143,7 @@ func (d *Dir) renameDuplicate(p *partition.Partition) {
 }
 
 func (d *Dir) renameToStray(
-	name seglog.TopicPartition, message string, rename func(string, int32) (string, error),
+	name ident.TopicPartition, message string, rename func(string, int32) (string, error),
 ) {
 	to, err := rename(name.Topic, name.Partition)
 	if err != nil {

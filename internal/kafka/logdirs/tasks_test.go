@@ -6,10 +6,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
@@ -73,7 +73,7 @@ func TestRetentionFollowsAMovedLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, _ := startTwoDirs(t, "retention.ms=60000")
 		f.Start()
-		f.Move(seglog.TopicPartition{Topic: "t"}, "/one")
+		f.Move(ident.TopicPartition{Topic: "t"}, "/one")
 		time.Sleep(10 * time.Second)
 		f.dirs[1].TakeOffline(vfstest.ErrHalted)
 		time.Sleep(time.Minute)

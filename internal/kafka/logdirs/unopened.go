@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
@@ -16,7 +16,7 @@ import (
 
 // UnopenedTopicIDs returns the topic ids in the folders of a log that is on disk but not hosted, in the order
 // of the directories. A folder without an id adds none.
-func (s *Set) UnopenedTopicIDs(name seglog.TopicPartition) (ids []meta.UUID, err error) {
+func (s *Set) UnopenedTopicIDs(name ident.TopicPartition) (ids []meta.UUID, err error) {
 	for _, d := range s.onlineDirs() {
 		if !d.disk.Has(name.Topic, name.Partition) || d.isDeleting(name) {
 			continue
@@ -34,7 +34,7 @@ func (s *Set) UnopenedTopicIDs(name seglog.TopicPartition) (ids []meta.UUID, err
 
 // DeleteUnopened deletes the log and the future log of a partition that is not hosted. It fails if it finds
 // no log while a directory is offline, because the log may be there.
-func (s *Set) DeleteUnopened(name seglog.TopicPartition) (err error) {
+func (s *Set) DeleteUnopened(name ident.TopicPartition) (err error) {
 	if err := s.AwaitDeletion(name); err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func (s *Set) RenameDuplicateFolders() {
 }
 
 func (s *Set) recoverUnopened() {
-	hosted := func(name seglog.TopicPartition) bool { return s.hostedPartition(name) != nil }
+	hosted := func(name ident.TopicPartition) bool { return s.hostedPartition(name) != nil }
 	for _, d := range s.onlineDirs() {
 		if d.unopenedRecovered || d.checkDoubtsSaved() != nil {
 			continue
@@ -93,14 +93,14 @@ func (s *Set) recoverUnopened() {
 
 // unopenedHighWatermarks returns the high watermarks that were loaded at the start for the logs that are not
 // open but may still be opened, so that the next checkpoint file keeps them.
-func (d *Dir) unopenedHighWatermarks() map[seglog.TopicPartition]batch.Offset {
+func (d *Dir) unopenedHighWatermarks() map[ident.TopicPartition]batch.Offset {
 	offline := d.set.offlineNames()
 	if d.set.metadataCurrent.Load() && d.postponedCount.Load() == 0 && len(offline) == 0 {
 		return nil
 	}
 	d.set.placementMu.Lock()
 	defer d.set.placementMu.Unlock()
-	entries := map[seglog.TopicPartition]batch.Offset{}
+	entries := map[ident.TopicPartition]batch.Offset{}
 	for name, offset := range d.loadedHW {
 		if offline[name] || d.disk.Has(name.Topic, name.Partition) {
 			entries[name] = offset

@@ -8,6 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/diskwatch"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
@@ -89,7 +90,7 @@ func (s *Set) UnreadableLogs() map[*partition.Partition]Unreadable {
 func (d *Dir) checkFileErrors() {
 	s := d.set
 	for name, value := range d.fileErrors.Range {
-		p, e := s.hostedPartition(name.(seglog.TopicPartition)), value.(*diskwatch.FileError)
+		p, e := s.hostedPartition(name.(ident.TopicPartition)), value.(*diskwatch.FileError)
 		stored, _ := s.unreadable.Load(p)
 		known, _ := stored.(Unreadable)
 		if d.Stalled() || e.Size > 0 && time.Since(known.checkedAt) < rereadInterval {

@@ -19,6 +19,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -44,7 +45,7 @@ func TestRecoveryMatchesTheModel(t *testing.T) {
 // followedEpoch is later than the epoch of any batch in these tests.
 const followedEpoch = 1 << 20
 
-var testPartition = seglog.TopicPartition{Topic: "t"}
+var testPartition = ident.TopicPartition{Topic: "t"}
 
 // process is one run of a broker with one partition, which it follows.
 type process struct {

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/survey"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -248,7 +248,7 @@ func (h *History) EndangersRecords(image *meta.Image, self meta.NodeID) bool {
 
 // LogAhead is a log with a leader epoch that the metadata has not reached.
 type LogAhead struct {
-	seglog.TopicPartition
+	ident.TopicPartition
 	TopicID meta.UUID
 	Epoch   int32
 }

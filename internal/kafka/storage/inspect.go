@@ -10,10 +10,10 @@ import (
 	"sync"
 
 	"github.com/kalda/kalda/internal/core/startup"
-	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/sidefile"
 	"github.com/kalda/kalda/internal/disk/survey"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 	"github.com/kalda/kalda/internal/format/record"
 )
@@ -51,7 +51,7 @@ type directory struct {
 // Inspect reads the directories of a node that is not running, and changes nothing.
 func Inspect(fsys vfs.FS, n *Node) (*Inspection, error) {
 	in := &Inspection{fs: fsys, node: n, failed: map[string]error{}, wasOffline: startup.OfflineReplicas{}}
-	in.Plan.InDoubt = map[seglog.TopicPartition]bool{}
+	in.Plan.InDoubt = map[ident.TopicPartition]bool{}
 	for _, read := range readDirectories(fsys, n.dirsInConfigOrder()) {
 		path := read.path
 		switch err := in.addDirectory(read); {

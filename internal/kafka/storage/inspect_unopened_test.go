@@ -8,6 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // A broker is killed after retention. Its next run recovers the log without hosting it, and ends cleanly.
@@ -42,7 +43,7 @@ func TestRetentionBeforeRecoveryOfAnUnopenedLogIsNoLoss(t *testing.T) {
 		disk = disk.AfterKill()
 		d, err = seglog.OpenDir(disk, "/data", options)
 		must(err)
-		must(d.RecoverUnopened(func(seglog.TopicPartition) bool { return false }), d.Close(3))
+		must(d.RecoverUnopened(func(ident.TopicPartition) bool { return false }), d.Close(3))
 
 		for restart := range 2 {
 			in := copiedLog{}.inspect(t, disk)

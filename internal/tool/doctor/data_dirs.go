@@ -293,7 +293,7 @@ func mayBeRestoredByJournal(d survey.Damage) bool {
 // handleMetadataDamage reports damage in the metadata log, or repairs it if Options.Repair is set and
 // the node is stopped. It returns false if the damage is in another log.
 func (x *examination) handleMetadataDamage(d *survey.Damage) bool {
-	log := seglog.TopicPartition{Topic: "__cluster_metadata"}
+	log := ident.TopicPartition{Topic: "__cluster_metadata"}
 	dir := filepath.Dir(filepath.Dir(d.File))
 	if filepath.Base(filepath.Dir(d.File)) != log.String() {
 		return false
@@ -318,7 +318,7 @@ func (x *examination) handleMetadataDamage(d *survey.Damage) bool {
 }
 
 func (x *examination) truncateAtDamage(
-	dir string, log seglog.TopicPartition,
+	dir string, log ident.TopicPartition,
 ) (c seglog.Truncation, ok bool, err error) {
 	lock, err := x.host.FS.Lock(filepath.Join(dir, ".lock"))
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/survey"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 	"github.com/kalda/kalda/internal/format/znode"
 	"github.com/kalda/kalda/internal/kafka/storage"
@@ -180,7 +180,7 @@ func (m *migration) planNodeToKRaft(n *node, c *convertedMetadata) {
 // -stray.
 func (m *migration) planTopicIDs(n *node, image *meta.Image) {
 	var withoutID []*logdir.Folder
-	present := map[seglog.TopicPartition]bool{}
+	present := map[ident.TopicPartition]bool{}
 	for _, f := range n.partitionFolders() {
 		topic := image.Topic(f.Topic)
 		switch p, id := topic.Partition(f.Partition), meta.UUID(f.TopicID); {
@@ -216,10 +216,10 @@ func (m *migration) planTopicIDs(n *node, image *meta.Image) {
 // checkInSyncReplicas refuses a broker that lacks the folder of an in-sync replica, as when a disk is not
 // mounted. The broker would lead those partitions with empty logs, and the other replicas would truncate
 // theirs. Partitions that are still in leader epoch 0 are not checked.
-func (m *migration) checkInSyncReplicas(n *node, image *meta.Image, present map[seglog.TopicPartition]bool) {
+func (m *migration) checkInSyncReplicas(n *node, image *meta.Image, present map[ident.TopicPartition]bool) {
 	for t := range image.Topics() {
 		for i, p := range t.Partitions {
-			tp := seglog.TopicPartition{Topic: t.Name, Partition: int32(i)}
+			tp := ident.TopicPartition{Topic: t.Name, Partition: int32(i)}
 			if p.LeaderEpoch > 0 && slices.Contains(p.ISR, meta.NodeID(n.id)) && !present[tp] {
 				m.refuse("broker %d is in the ISR of %s, but has no folder for it; check log.dirs and the mounts. "+
 					"If the partition never had a record, create the empty folder", n.id, tp)

@@ -11,8 +11,8 @@ import (
 	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/zkview"
-	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/znode"
 	"github.com/kalda/kalda/internal/kafka/broker"
@@ -106,7 +106,7 @@ func (m *Member) leaderAndISR(ctx context.Context, req *kmsg.LeaderAndISRRequest
 			resp.Topics = append(resp.Topics, m.assignTopic(t, stored))
 		}
 		m.publish(func(p *partition.Partition) bool {
-			return isNew[seglog.TopicPartition{Topic: p.Topic(), Partition: p.Number()}]
+			return isNew[ident.TopicPartition{Topic: p.Topic(), Partition: p.Number()}]
 		})
 		b.LogDirs().RenameDuplicateFolders()
 		for i, t := range resp.Topics {
@@ -145,7 +145,7 @@ func (m *Member) onDegradedDisk(p *partition.Partition) bool {
 
 // storedIDs holds the topic ids on disk of replicas that are not hosted yet. The id is zero if the replica
 // has no log or its log has no id. The entry is absent if the id cannot be read.
-type storedIDs map[seglog.TopicPartition]meta.UUID
+type storedIDs map[ident.TopicPartition]meta.UUID
 
 // readStoredIDs fails after a transient error, so that the controller sends its request again.
 func (m *Member) readStoredIDs(topics []zkview.Topic) (storedIDs, error) {
@@ -155,7 +155,7 @@ func (m *Member) readStoredIDs(topics []zkview.Topic) (storedIDs, error) {
 			if m.view.Hosts(t.Name, p.Number) {
 				continue
 			}
-			name := seglog.TopicPartition{Topic: t.Name, Partition: p.Number}
+			name := ident.TopicPartition{Topic: t.Name, Partition: p.Number}
 			switch ids, err := m.parts.Broker.LogDirs().UnopenedTopicIDs(name); {
 			case err == nil:
 				stored[name] = cmp.Or(ids...)
@@ -173,7 +173,7 @@ func (m *Member) readStoredIDs(topics []zkview.Topic) (storedIDs, error) {
 func (m *Member) assignTopic(t zkview.Topic, stored storedIDs) kmsg.LeaderAndISRResponseTopic {
 	result := kmsg.LeaderAndISRResponseTopic{TopicID: t.ID}
 	for _, p := range t.Partitions {
-		name := seglog.TopicPartition{Topic: t.Name, Partition: p.Number}
+		name := ident.TopicPartition{Topic: t.Name, Partition: p.Number}
 		hosted := m.view.Hosts(t.Name, p.Number)
 		if hosted && !slices.Contains(p.ISR, m.id) && m.onDegradedDisk(m.parts.Broker.Partition(t.Name, p.Number)) {
 			// The replica must not fetch. If it caught up while the controller considers it offline, its leader would
@@ -264,7 +264,7 @@ func (m *Member) stopReplica(ctx context.Context, req *kmsg.StopReplicaRequest) 
 	err := m.update(ctx, func(v *zkview.View) {
 		for _, t := range req.Topics {
 			for _, p := range t.PartitionStates {
-				code := m.stopPartition(v, seglog.TopicPartition{Topic: t.Topic, Partition: p.Partition}, p)
+				code := m.stopPartition(v, ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}, p)
 				resp.Partitions = append(resp.Partitions,
 					kmsg.StopReplicaResponsePartition{Topic: t.Topic, Partition: p.Partition, ErrorCode: int16(code)})
 			}
@@ -273,7 +273,7 @@ func (m *Member) stopReplica(ctx context.Context, req *kmsg.StopReplicaRequest) 
 	// A deletion counts only once the folder is gone, because no later start would delete it. The directory's
 	// recovery is an event after which Kalda's controller asks again.
 	for i, p := range resp.Partitions {
-		name := seglog.TopicPartition{Topic: p.Topic, Partition: p.Partition}
+		name := ident.TopicPartition{Topic: p.Topic, Partition: p.Partition}
 		if m.parts.Broker.LogDirs().AwaitDeletion(name) != nil {
 			m.sawDegradedDisk.Store(true)
 			resp.Partitions[i].ErrorCode = int16(kerr.KafkaStorageError)
@@ -290,7 +290,7 @@ func (m *Member) keepOtherTopicsLogs(ctx context.Context, req *kmsg.StopReplicaR
 	for _, t := range req.Topics {
 		var tree znode.Tree
 		for _, p := range t.PartitionStates {
-			name := seglog.TopicPartition{Topic: t.Topic, Partition: p.Partition}
+			name := ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}
 			if !p.Delete || m.parts.Broker.Partition(t.Topic, p.Partition) != nil {
 				continue
 			}
@@ -315,7 +315,7 @@ func (m *Member) keepOtherTopicsLogs(ctx context.Context, req *kmsg.StopReplicaR
 }
 
 func (m *Member) stopPartition(
-	v *zkview.View, name seglog.TopicPartition, p kmsg.StopReplicaRequestTopicPartitionState,
+	v *zkview.View, name ident.TopicPartition, p kmsg.StopReplicaRequestTopicPartitionState,
 ) kerr.Code {
 	hosted := m.parts.Broker.Partition(name.Topic, name.Partition)
 	if hosted != nil && hosted.Offline() && !m.parts.Broker.LogDirs().KeepsOffline(hosted) {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/zkview"
-	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/format/znode"
@@ -13,8 +13,8 @@ import (
 
 func leaderAndISRTopics(
 	req *kmsg.LeaderAndISRRequest,
-) (topics []zkview.Topic, isNew map[seglog.TopicPartition]bool) {
-	isNew = map[seglog.TopicPartition]bool{}
+) (topics []zkview.Topic, isNew map[ident.TopicPartition]bool) {
+	isNew = map[ident.TopicPartition]bool{}
 	for _, t := range req.TopicStates {
 		partitions := make([]zkview.Partition, len(t.PartitionStates))
 		for i := range t.PartitionStates {
@@ -28,7 +28,7 @@ func leaderAndISRTopics(
 				PartitionEpoch: p.ZKVersion, Recovering: p.LeaderRecoveryState == 1,
 			}}
 			if p.IsNew {
-				isNew[seglog.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = true
+				isNew[ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = true
 			}
 		}
 		topics = append(topics, zkview.Topic{Name: t.Topic, ID: t.TopicID, Partitions: partitions})
