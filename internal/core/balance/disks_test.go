@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 func TestADrainCountsAllDisksOfItsDestination(t *testing.T) {
@@ -24,7 +26,8 @@ func TestADrainCountsAllDisksOfItsDestination(t *testing.T) {
 		c.Brokers[1].Disks, c.Brokers[1].Lookalikes = disks[:test.distinct], disks[test.distinct:]
 		plan := NewPlan(c, Goals{MaxDiskPercent: 85, Remove: []NodeID{1}})
 		if len(plan.Blocked) != test.blocked || len(plan.Notes) != test.notes {
-			t.Errorf("%+v: %v, %q", test, plan.Blocked, plan.Notes)
+			t.Errorf("%+v: NewPlan() blocks %v with the notes %q; want %d blocked and %d notes",
+				test, plan.Blocked, plan.Notes, test.blocked, test.notes)
 		}
 	}
 }
@@ -41,7 +44,7 @@ func TestARunFillsSeveralDisksButNoneBeyondTheLimit(t *testing.T) {
 		if shared {
 			b.Disks, b.Lookalikes = disks[:1], disks[1:]
 		}
-		m, dirOf := newModel(t, c, 1), map[PartitionID]int{}
+		m, dirOf := newModel(t, c, 1), map[ident.TopicPartition]int{}
 		m.cfg.MovesPerBroker = 1 + r.IntN(20)
 		m.speed = func(p *Partition) int64 {
 			if _, placed := dirOf[p.ID]; !placed {
@@ -57,13 +60,14 @@ func TestARunFillsSeveralDisksButNoneBeyondTheLimit(t *testing.T) {
 		}
 		m.finish()
 		if room, _ := b.room(85); room < 0 || shared != (len(m.status.Blocked) > 0) {
-			t.Errorf("%v, %+v", disks, m.status)
+			t.Errorf("disks %v: the run left %d bytes of room and the status %+v; want room >= 0, and blocked partitions: %v",
+				disks, room, m.status, shared)
 		}
 	})
 }
 
 // failDisk loses every second replica of a broker, and returns those that have another replica.
-func (m *model) failDisk(id NodeID) (lost []PartitionID) {
+func (m *model) failDisk(id NodeID) (lost []ident.TopicPartition) {
 	m.Brokers[id-1].FailedDisk = true
 	for i, held := range m.Holders(id) {
 		if p := m.partition(held); i%2 == 0 {
@@ -102,7 +106,8 @@ func TestALoopRebuildsAFailedDiskAfterTheDelay(t *testing.T) {
 	m.steps(200)
 	for _, id := range lost {
 		if p := m.partition(id); len(p.ISR) != 2 || slices.Contains(p.Replicas, 4) {
-			t.Errorf("%+v", p)
+			t.Errorf("after the loop, a lost partition is %+v; want two in-sync replicas, and none on broker 4",
+				p)
 		}
 	}
 	m.wantNoThrottles()

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -15,7 +16,7 @@ func TestMake_AGapNeedsProof(t *testing.T) {
 	expired := func(s *site) {
 		withoutSegment(0)(s)
 		s.log.FirstEpochStart = s.log.Segments[0].Base
-		s.dirs[0].StartOffsets = map[logdir.TopicPartition]batch.Offset{t0: 0}
+		s.dirs[0].StartOffsets = map[ident.TopicPartition]batch.Offset{t0: 0}
 	}
 	killedInRetention := func(s *site) {
 		s.CleanupPolicy, s.log.HasExpiredSegments, s.dirs[0].Clean, s.dirs[0].SameBoot = "delete", true, false, true
@@ -86,7 +87,7 @@ func TestMake_ReinstatesTheFolderOfAnUnfinishedRepair(t *testing.T) {
 	copying := func(end batch.Offset, epoch batch.Epoch) func(*site) {
 		return func(s *site) {
 			s.addFolder(0, end).LastEpoch = epoch
-			s.dirs[0].RecoveryPoints[t0], s.dirs[0].LostLogs = end, map[logdir.TopicPartition]bool{t0: true}
+			s.dirs[0].RecoveryPoints[t0], s.dirs[0].LostLogs = end, map[ident.TopicPartition]bool{t0: true}
 		}
 	}
 	for name, c := range map[string]struct {
@@ -104,7 +105,8 @@ func TestMake_ReinstatesTheFolderOfAnUnfinishedRepair(t *testing.T) {
 		s.log.Path = logdir.ReplacedFolder{TopicID: s.log.TopicID, End: 30}.Name(t0)
 		c.step(s)
 		if plan := s.plan(t); len(plan.Dirs[0].Reinstated) != c.want || c.want > 0 && len(plan.Findings) != 1 {
-			t.Errorf("%s: %+v", name, plan.Findings)
+			t.Errorf("%s: the plan reinstates %d folders with the findings %+v; want %d, and one finding if any",
+				name, len(plan.Dirs[0].Reinstated), plan.Findings, c.want)
 		}
 	}
 }

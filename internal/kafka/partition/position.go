@@ -9,7 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // Position is the start, the end and the last leader epoch of a follower's log.
@@ -90,7 +90,7 @@ func (p *Partition) dropDamagedTail() error {
 }
 
 // ExpiredLocally returns how many offsets below pos.LogStart only this replica's own retention has deleted. A
-// fetch at pos sends that number as montag.ExpiredLocally.
+// fetch at pos sends that number as tags.ExpiredLocally.
 //
 // A leader's start counts only once it is durable here, because the leader then acknowledges DeleteRecords.
 func (p *Partition) ExpiredLocally(pos Position) batch.Offset {
@@ -103,8 +103,8 @@ func (p *Partition) StartUnreported() bool {
 }
 
 // TagExpiredLocally adds the result of ExpiredLocally to a partition of a Fetch request.
-func TagExpiredLocally(tags *kmsg.Tags, n batch.Offset) {
+func TagExpiredLocally(fields *kmsg.Tags, n batch.Offset) {
 	if n > 0 {
-		tags.Set(montag.ExpiredLocally, binary.BigEndian.AppendUint64(nil, uint64(n)))
+		fields.Set(tags.ExpiredLocally, binary.BigEndian.AppendUint64(nil, uint64(n)))
 	}
 }

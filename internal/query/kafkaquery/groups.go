@@ -13,9 +13,10 @@ import (
 
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/montag"
 	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
 // The types of groups.
@@ -57,12 +58,12 @@ func (g *Group) AssignedTopics() map[string]bool {
 // Member is a member of a group.
 type Member struct {
 	ID, ClientID, Host string
-	Assigned           []Partition
+	Assigned           []ident.TopicPartition
 }
 
 func (m *Member) assign(topic string, indexes []int32) {
 	for _, i := range indexes {
-		m.Assigned = append(m.Assigned, Partition{topic, i})
+		m.Assigned = append(m.Assigned, ident.TopicPartition{Topic: topic, Partition: i})
 	}
 }
 
@@ -89,7 +90,7 @@ func (c *Cluster) GroupsOf(ctx context.Context, wanted func(meta.NodeID) bool) (
 			return nil
 		}
 		req := kmsg.NewPtrListGroupsRequest()
-		montag.Set(&req.UnknownTags, montag.OffsetCount, nil)
+		tags.Set(&req.UnknownTags, tags.OffsetCount, nil)
 		resp, err := req.RequestWith(ctx, c.broker(id))
 		if err != nil {
 			return err
@@ -119,13 +120,13 @@ func (c *Cluster) GroupByName(name, groupType string) *Group {
 	g := &Group{Name: name, Type: groupType, Coordinator: meta.NoNode, OffsetCount: Unknown}
 	if offsets := c.Image().Topic(meta.OffsetsTopic); offsets != nil && len(offsets.Partitions) > 0 {
 		index := record.Coordinator(name, int32(len(offsets.Partitions)))
-		g.Coordinator = c.leaderOf(Partition{meta.OffsetsTopic, index})
+		g.Coordinator = c.leaderOf(ident.TopicPartition{Topic: meta.OffsetsTopic, Partition: index})
 	}
 	return g
 }
 
-func offsetCountIn(tags *kmsg.Tags) int {
-	values, _ := montag.Get(tags, montag.OffsetCount)
+func offsetCountIn(fields *kmsg.Tags) int {
+	values, _ := tags.Get(fields, tags.OffsetCount)
 	if len(values) == 0 {
 		return Unknown
 	}

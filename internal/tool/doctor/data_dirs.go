@@ -15,6 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/sidefile"
 	"github.com/kalda/kalda/internal/disk/survey"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 	"github.com/kalda/kalda/internal/kafka/storage"
 )
@@ -132,10 +133,10 @@ func (x *examination) reportOfflineReplicas() {
 }
 
 // reportPlan names the replicas that the next start does not simply open. The findings give the reasons.
-func (x *examination) reportPlan(actions map[logdir.TopicPartition]startup.Action) {
+func (x *examination) reportPlan(actions map[ident.TopicPartition]startup.Action) {
 	const maxNamed = 10
 	names := map[startup.Action][]string{}
-	for _, tp := range slices.SortedFunc(maps.Keys(actions), logdir.CompareTopicPartitions) {
+	for _, tp := range slices.SortedFunc(maps.Keys(actions), ident.TopicPartition.Compare) {
 		names[actions[tp]] = append(names[actions[tp]], tp.String())
 	}
 	notable := []startup.Action{startup.Refuse, startup.KeepOffline, startup.CopyAgain, startup.OpenInDoubt}
@@ -292,7 +293,7 @@ func mayBeRestoredByJournal(d survey.Damage) bool {
 // handleMetadataDamage reports damage in the metadata log, or repairs it if Options.Repair is set and
 // the node is stopped. It returns false if the damage is in another log.
 func (x *examination) handleMetadataDamage(d *survey.Damage) bool {
-	log := seglog.TopicPartition{Topic: "__cluster_metadata"}
+	log := ident.TopicPartition{Topic: "__cluster_metadata"}
 	dir := filepath.Dir(filepath.Dir(d.File))
 	if filepath.Base(filepath.Dir(d.File)) != log.String() {
 		return false
@@ -317,7 +318,7 @@ func (x *examination) handleMetadataDamage(d *survey.Damage) bool {
 }
 
 func (x *examination) truncateAtDamage(
-	dir string, log seglog.TopicPartition,
+	dir string, log ident.TopicPartition,
 ) (c seglog.Truncation, ok bool, err error) {
 	lock, err := x.host.FS.Lock(filepath.Join(dir, ".lock"))
 	if err != nil {

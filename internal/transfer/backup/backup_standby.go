@@ -10,8 +10,9 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/mirror"
 	"github.com/kalda/kalda/internal/format/backupfile"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/source"
 )
 
@@ -21,7 +22,7 @@ func (b *backupRun) leaveOutRenamedRestores(topics []mirror.Topic, settings map[
 ) []mirror.Topic {
 	b.restoring = map[string]bool{}
 	for _, t := range topics {
-		from := mirrortag.Parse(settings[t.Name].Overrides[mirrortag.Key]).Source
+		from := tags.ParseMirror(settings[t.Name].Overrides[tags.MirrorKey]).Source
 		if from.Restore && from.Topic != t.Name {
 			b.restoring[t.Name] = true
 			b.omit(b.repo.Notice, "topic %s is left out, because its restore was unfinished", t.Name)
@@ -37,7 +38,7 @@ func (b *backupRun) judgeStandbys(ctx context.Context, topics []mirror.Topic,
 ) {
 	var mirrors []*health.Mirror
 	for _, t := range topics {
-		if setting := mirrortag.Parse(settings[t.Name].Overrides[mirrortag.Key]); setting.State != mirrortag.None {
+		if setting := tags.ParseMirror(settings[t.Name].Overrides[tags.MirrorKey]); setting.State != tags.NoMirror {
 			mirrors = append(mirrors, &health.Mirror{Topic: t.Name, ID: meta.UUID(t.ID), Setting: setting})
 		}
 	}
@@ -62,7 +63,7 @@ func (b *backupRun) readMirrorStatus(ctx context.Context, mirrors []*health.Mirr
 	}
 	ctx, cancel := context.WithTimeout(ctx, b.Timeout)
 	defer cancel()
-	status := mirror.Partition{Topic: mirrorlog.Topic, Index: mirrorlog.StatusPartition}
+	status := ident.TopicPartition{Topic: mirrorlog.Topic, Partition: mirrorlog.StatusPartition}
 	leader, err := source.Leader(ctx, b.client, status)
 	return err == nil && b.MirrorStatus(ctx, leader, mirrors, time.Now()) == nil
 }

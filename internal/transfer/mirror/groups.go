@@ -12,9 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/mirror"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/format/printable"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/destination"
 )
 
@@ -24,7 +25,7 @@ const groupsPerRequest = 250
 // syncGroups copies the offsets that the source's groups have committed so far.
 func (c *copier) syncGroups(ctx context.Context) error {
 	groups, readAt, readErr := c.readGroupsBehindRecords(ctx)
-	commitErr := c.commitGroups(ctx, mirrortag.Mirroring, groups)
+	commitErr := c.commitGroups(ctx, tags.Mirroring, groups)
 	if err := cmp.Or(commitErr, readErr); err != nil {
 		return err
 	}
@@ -74,7 +75,7 @@ func (c *copier) relevantGroups(groups []mirror.Group) []mirror.Group {
 //
 // The journal's position rises before a commit, and falls after it. So whenever the process dies, an offset
 // above that position is a consumer's.
-func (c *copier) commitGroups(ctx context.Context, state mirrortag.State, groups []mirror.Group) error {
+func (c *copier) commitGroups(ctx context.Context, state tags.MirrorState, groups []mirror.Group) error {
 	if len(groups) == 0 {
 		return nil
 	}
@@ -98,7 +99,7 @@ func (c *copier) commitGroups(ctx context.Context, state mirrortag.State, groups
 				old, exists := current[g.Name][o.Partition]
 				recorded := c.journal.position(g.Name, p)
 				// An offset that was copied long ago could expire before its consumers start.
-				renew := state == mirrortag.Sealed && !old.IsConsumers(max(recorded, o.Offset))
+				renew := state == tags.MirrorSealed && !old.IsConsumers(max(recorded, o.Offset))
 				switch {
 				case !exists || renew || o.Replaces(old, recorded):
 					offset := destination.Offset{Target: p.Target, Group: g.Name, Offset: o.Offset, Metadata: o.Metadata}
@@ -156,7 +157,7 @@ func (c *copier) neverJoinedGroups(ctx context.Context) (names map[string]bool, 
 // copiedOffsets reads groups' offsets from the destination. The groups that fail are missing.
 func (c *copier) copiedOffsets(
 	ctx context.Context, groups []mirror.Group,
-) (all map[string]map[mirror.Partition]mirror.CopiedOffset, failure error) {
+) (all map[string]map[ident.TopicPartition]mirror.CopiedOffset, failure error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	req := kmsg.NewPtrOffsetFetchRequest()
@@ -177,16 +178,16 @@ func (c *copier) copiedOffsets(
 		}
 		answers = append(answers, shard.Resp.(*kmsg.OffsetFetchResponse).Groups...)
 	}
-	all = map[string]map[mirror.Partition]mirror.CopiedOffset{}
+	all = map[string]map[ident.TopicPartition]mirror.CopiedOffset{}
 	for _, g := range answers {
 		if err := kerr.ErrorForCode(g.ErrorCode); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 			failure = fmt.Errorf("the group %s on the destination: %w", printable.Name(g.Group), err)
 			continue
 		}
-		all[g.Group] = map[mirror.Partition]mirror.CopiedOffset{}
+		all[g.Group] = map[ident.TopicPartition]mirror.CopiedOffset{}
 		for _, t := range g.Topics {
 			for _, p := range t.Partitions {
-				name := mirror.Partition{Topic: cmp.Or(t.Topic, names[t.TopicID]), Index: p.Partition}
+				name := ident.TopicPartition{Topic: cmp.Or(t.Topic, names[t.TopicID]), Partition: p.Partition}
 				all[g.Group][name] = mirror.CopiedOffset{
 					Offset: p.Offset, Metadata: nullable.ValueOr(p.Metadata, ""),
 					HasEpoch: p.LeaderEpoch >= 0,

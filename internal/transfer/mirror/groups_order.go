@@ -6,7 +6,8 @@ import (
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/mirror"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/ident"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/source"
 )
 
@@ -26,7 +27,7 @@ func (c *copier) readGroupsBehindRecords(ctx context.Context) ([]mirror.Group, t
 		groups, err := source.GroupsSoFar(ctx, c.from, c.Groups)
 		readAt := time.Now()
 		if err == nil {
-			err = c.followDeletions(ctx, mirrortag.Mirroring, groups)
+			err = c.followDeletions(ctx, tags.Mirroring, groups)
 		}
 		groups = c.relevantGroups(groups)
 		if len(groups) == 0 || c.awaitRecords(ctx, c.awaitMarkers(ctx), givenUp) {
@@ -89,7 +90,7 @@ func (c *copier) awaitRecords(ctx context.Context, at time.Time, givenUp map[*pa
 // dropComplete ends the wait for the partitions that lack nothing. A throttled reader may not get to an idle
 // one for minutes.
 func (c *copier) dropComplete(ctx context.Context, awaited map[*partition]*progress) {
-	var names []mirror.Partition
+	var names []ident.TopicPartition
 	for p := range awaited {
 		names = append(names, p.Partition)
 	}

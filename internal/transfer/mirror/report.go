@@ -8,8 +8,9 @@ import (
 
 	"github.com/kalda/kalda/internal/core/health"
 	"github.com/kalda/kalda/internal/core/mirror"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/mirrorlog"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/transfer/destination"
 )
 
@@ -96,7 +97,7 @@ func (r Report) Err() error {
 			cause = cmp.Or(cause, t.Refusal, "its promotion is unfinished")
 		}
 		for _, p := range t.Stopped() {
-			names = append(names, mirror.Partition{Topic: t.Name, Index: p.Partition}.String())
+			names = append(names, ident.TopicPartition{Topic: t.Name, Partition: p.Partition}.String())
 			cause = cmp.Or(cause, p.Stopped)
 		}
 	}
@@ -131,14 +132,14 @@ func (t TopicReport) judged(started time.Time) TopicReport {
 	status.Started = started
 	m := health.Mirror{Status: &status, Age: time.Since(t.Heartbeat)}
 	if t.State == StateSealed {
-		m.Setting.State = mirrortag.Sealed
+		m.Setting.State = tags.MirrorSealed
 	}
 	t.NotCopied = m.NotCopied()
 	return t
 }
 
 func stateOf(m destination.Mirror) string {
-	if m.Setting.State == mirrortag.Sealed {
+	if m.Setting.State == tags.MirrorSealed {
 		return StateSealed
 	}
 	return StateMirroring
@@ -197,7 +198,7 @@ func (t *topic) report(facts mirror.Selected) TopicReport {
 	}
 	var running []*partition
 	for _, p := range t.partitions {
-		entry := PartitionReport{Partition: p.Partition.Index, End: p.end, SourceEnd: p.sourceEnd}
+		entry := PartitionReport{Partition: p.Partition.Partition, End: p.end, SourceEnd: p.sourceEnd}
 		if p.stop != nil {
 			entry.Cause, entry.Stopped = p.stop.Cause, p.stop.Message
 		} else {

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"unicode/utf8"
 
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/query/kafkaquery"
 )
 
@@ -34,7 +35,7 @@ func download(ctx context.Context, r *request) (any, error) {
 	}
 	w := lineWriter{bufio.NewWriterSize(r.response, lineChunk)}
 	asStored := r.Query.Get("stored") != "" // Unlike with raw, the filter still sees the decoded record.
-	scan.Oldest(ctx, func(p kafkaquery.Partition, rec *kafkaquery.Record) bool {
+	scan.Oldest(ctx, func(p ident.TopicPartition, rec *kafkaquery.Record) bool {
 		if !s.matches(ctx, rec) {
 			return true
 		}
@@ -45,7 +46,7 @@ func download(ctx context.Context, r *request) (any, error) {
 		return w.writeRecord(p, rec, key, value) == nil
 	})
 	if warning := s.undecodedWarning(); warning != nil {
-		_ = json.NewEncoder(w).Encode(map[string]string{"warning": printable(warning.Error())})
+		_ = json.NewEncoder(w).Encode(map[string]string{"warning": displayName(warning.Error())})
 	}
 	if err = errors.Join(err, scan.Err()); scan.Limited {
 		limits := fmt.Errorf("the download stopped at its size limit of %s or its time limit of %s", formatBytes(s.MaxBytes), formatAge(scanTimeout))
@@ -55,7 +56,7 @@ func download(ctx context.Context, r *request) (any, error) {
 		_ = json.NewEncoder(w).Encode(struct { // Flush reports a failure.
 			Incomplete string `json:"incomplete"`
 			Continue   string `json:"continue"`
-		}{printable(oneLine(err)), s.link(r, "download", "after", s.advance(s.after, scan.Ranges, startOf))})
+		}{displayName(oneLine(err)), s.link(r, "download", "after", s.advance(s.after, scan.Ranges, startOf))})
 	}
 	if w.Flush() != nil {
 		panic(http.ErrAbortHandler) // The client must not take a partial file for a whole one.
@@ -70,8 +71,8 @@ const lineChunk = 32 << 10
 // checked.
 type lineWriter struct{ *bufio.Writer }
 
-func (w lineWriter) writeRecord(p kafkaquery.Partition, rec *kafkaquery.Record, key, value *part) error {
-	_, _ = fmt.Fprintf(w, `{"partition":%d,"offset":%d,"timestamp":%d,`, p.Index, rec.Offset, rec.Timestamp)
+func (w lineWriter) writeRecord(p ident.TopicPartition, rec *kafkaquery.Record, key, value *part) error {
+	_, _ = fmt.Fprintf(w, `{"partition":%d,"offset":%d,"timestamp":%d,`, p.Partition, rec.Offset, rec.Timestamp)
 	if rec.Transactional {
 		_, _ = fmt.Fprintf(w, `"transactional":true,"producer_id":%d,`, rec.ProducerID)
 	}
@@ -114,7 +115,7 @@ func (w lineWriter) writeDecoding(name string, p *part) {
 	switch {
 	case p.err != nil:
 		w.put(",")
-		w.writeField(name+"_error", []byte(printable(p.err.Error())))
+		w.writeField(name+"_error", []byte(displayName(p.err.Error())))
 	case p.schema.Type != "":
 		w.put(",")
 		w.writeField(name+"_schema", []byte(p.schema.String()))

@@ -10,8 +10,9 @@ import (
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/kafka/partition"
 	"github.com/kalda/kalda/internal/kafka/replication/peerlog"
 	"github.com/kalda/kalda/internal/peer/request"
@@ -48,7 +49,7 @@ func (f *fetcher) applyResponse(request int64, sent time.Time) {
 
 // accept returns the offset that an answer is about, or false if the answer is outdated.
 func (fo *follower) accept(request int64, answer *kmsg.FetchResponseTopicPartition) (batch.Offset, bool) {
-	field, _ := montag.Lookup(&answer.UnknownTags, montag.Span)
+	field, _ := tags.Lookup(&answer.UnknownTags, tags.Span)
 	if span, ok := replica.DecodeSpan(field); ok {
 		return span.From, fo.stream.AcceptSpan(request, span)
 	}
@@ -89,14 +90,14 @@ func (f *fetcher) applyAnswer(
 
 func (f *fetcher) followerOf(t *kmsg.FetchResponseTopic, number int32) *follower {
 	if f.response.Version >= firstFetchByID {
-		return f.followers[partitionKey{t.TopicID, number}]
+		return f.followers[ident.TopicIDPartition{TopicID: t.TopicID, Partition: number}]
 	}
 	if len(f.byName) == 0 {
 		for _, fo := range f.followers {
-			f.byName[partitionName{fo.p.Topic(), fo.key.number}] = fo
+			f.byName[ident.TopicPartition{Topic: fo.p.Topic(), Partition: fo.key.Partition}] = fo
 		}
 	}
-	return f.byName[partitionName{t.Topic, number}]
+	return f.byName[ident.TopicPartition{Topic: t.Topic, Partition: number}]
 }
 
 func (f *fetcher) applyPartition(

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/replica"
-	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/format/tags"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
@@ -45,21 +45,21 @@ func (s *session) put(fo *follower, pos partition.Position, maxBytes int32, mayC
 		maxBytes = 1 // The records are discarded.
 	}
 	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.CurrentLeaderEpoch, p.PartitionMaxBytes = fo.key.number, fo.leaderEpoch, maxBytes
+	p.Partition, p.CurrentLeaderEpoch, p.PartitionMaxBytes = fo.key.Partition, fo.leaderEpoch, maxBytes
 	p.FetchOffset, p.LogStartOffset, p.LastFetchedEpoch = int64(pos.LogEnd), int64(pos.LogStart),
 		int32(pos.LastEpoch)
 	if continues {
 		fo.stream.Acknowledge(s.number)
-		p.UnknownTags.Set(montag.Continue, nil)
+		p.UnknownTags.Set(tags.Continue, nil)
 	} else {
 		fo.stream.Start(s.number, pos.LogEnd)
 	}
 	if fo.noSpace {
-		p.UnknownTags.Set(montag.NoSpace, nil)
+		p.UnknownTags.Set(tags.NoSpace, nil)
 	}
 	partition.TagExpiredLocally(&p.UnknownTags, expired)
-	if n := len(s.req.Topics); n == 0 || s.req.Topics[n-1].TopicID != fo.key.topic {
-		s.req.Topics = append(s.req.Topics, kmsg.FetchRequestTopic{Topic: fo.p.Topic(), TopicID: fo.key.topic})
+	if n := len(s.req.Topics); n == 0 || s.req.Topics[n-1].TopicID != fo.key.TopicID {
+		s.req.Topics = append(s.req.Topics, kmsg.FetchRequestTopic{Topic: fo.p.Topic(), TopicID: fo.key.TopicID})
 	}
 	t := &s.req.Topics[len(s.req.Topics)-1]
 	s.partitions = append(s.partitions, p)
@@ -73,12 +73,12 @@ func (s *session) forget(fo *follower) {
 	}
 	fo.inSession = false
 	s.size--
-	if n := len(s.req.ForgottenTopics); n == 0 || s.req.ForgottenTopics[n-1].TopicID != fo.key.topic {
+	if n := len(s.req.ForgottenTopics); n == 0 || s.req.ForgottenTopics[n-1].TopicID != fo.key.TopicID {
 		s.req.ForgottenTopics = append(s.req.ForgottenTopics,
-			kmsg.FetchRequestForgottenTopic{Topic: fo.p.Topic(), TopicID: fo.key.topic})
+			kmsg.FetchRequestForgottenTopic{Topic: fo.p.Topic(), TopicID: fo.key.TopicID})
 	}
 	t := &s.req.ForgottenTopics[len(s.req.ForgottenTopics)-1]
-	t.Partitions = append(t.Partitions, fo.key.number)
+	t.Partitions = append(t.Partitions, fo.key.Partition)
 }
 
 // request completes the next request.
@@ -99,9 +99,9 @@ func (s *session) request(cfg *Config, wait time.Duration) *kmsg.FetchRequest {
 // All requests share these tags, and do not change them.
 var singleFetchTags, pipelinedFetchTags = requestTags(0), requestTags(1)
 
-func requestTags(pipelined byte) (tags kmsg.Tags) {
-	tags.Set(montag.Pipeline, []byte{pipelined})
-	return tags
+func requestTags(pipelined byte) (fields kmsg.Tags) {
+	fields.Set(tags.Pipeline, []byte{pipelined})
+	return fields
 }
 
 // advance begins the next request, after one was sent.

@@ -1,4 +1,4 @@
-package conditional
+package produce
 
 import (
 	"bytes"
@@ -10,20 +10,20 @@ import (
 
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/format/batch"
-	"github.com/kalda/kalda/internal/format/mirrortag"
+	"github.com/kalda/kalda/internal/format/tags"
 )
 
-func request(partitions int) []byte {
+func conditionalRequest(partitions int) []byte {
 	p := kmsg.ProduceRequestTopicPartition{Partition: 3, Records: []byte("records")}
-	mirrortag.Condition{End: 7}.Set(&p.UnknownTags)
+	tags.Condition{End: 7}.Set(&p.UnknownTags)
 	t := kmsg.ProduceRequestTopic{Topic: "t", Partitions: slices.Repeat([]kmsg.ProduceRequestTopicPartition{p}, partitions)}
-	mirrortag.SetExpected(&t.UnknownTags, mirrortag.Setting{State: mirrortag.Sealed})
-	return (&kmsg.ProduceRequest{Version: 12, Acks: mirrortag.Acks, Topics: []kmsg.ProduceRequestTopic{t}}).AppendTo(nil)
+	tags.SetExpectedMirror(&t.UnknownTags, tags.MirrorSetting{State: tags.MirrorSealed})
+	return (&kmsg.ProduceRequest{Version: 12, Acks: tags.ConditionalAcks, Topics: []kmsg.ProduceRequestTopic{t}}).AppendTo(nil)
 }
 
-func TestDecode(t *testing.T) {
-	body := request(2)
-	req, err := decode(body)
+func TestDecodeConditional(t *testing.T) {
+	body := conditionalRequest(2)
+	req, err := decodeConditional(body)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,26 +31,26 @@ func TestDecode(t *testing.T) {
 		t.Errorf("decoded %+v", req)
 	}
 	for n := range body {
-		if _, err := decode(body[:n]); err == nil {
+		if _, err := decodeConditional(body[:n]); err == nil {
 			t.Errorf("the first %d bytes were accepted", n)
 		}
 	}
-	if _, err := decode(request(maxEntries)); !errors.Is(err, errTooManyEntries) {
+	if _, err := decodeConditional(conditionalRequest(maxConditionalEntries)); !errors.Is(err, errTooManyEntries) {
 		t.Error(err)
 	}
 }
 
-func FuzzDecode(f *testing.F) {
-	f.Add(request(2))
+func FuzzDecodeConditional(f *testing.F) {
+	f.Add(conditionalRequest(2))
 	f.Fuzz(func(_ *testing.T, body []byte) {
-		req, err := decode(body)
+		req, err := decodeConditional(body)
 		if err != nil {
 			return
 		}
 		for _, t := range req.Topics {
-			mirrortag.Expected(&t.UnknownTags)
+			tags.GetExpectedMirror(&t.UnknownTags)
 			for _, p := range t.Partitions {
-				c, _ := mirrortag.GetCondition(&p.UnknownTags)
+				c, _ := tags.GetCondition(&p.UnknownTags)
 				_ = replica.VerifyCopied(p.Records, batch.Offset(c.End))
 			}
 		}
