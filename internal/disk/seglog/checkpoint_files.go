@@ -11,6 +11,7 @@ import (
 
 	"github.com/kalda/kalda/internal/disk/sidefile"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -20,10 +21,10 @@ type offsetFile struct {
 	dirty   bool         // The file may differ from entries, for example after a failed write.
 }
 
-type offsetsByLog = map[TopicPartition]batch.Offset
+type offsetsByLog = map[ident.TopicPartition]batch.Offset
 
 // drop forgets a log's entry, which leaves the disk with the next write.
-func (f *offsetFile) drop(tp TopicPartition) {
+func (f *offsetFile) drop(tp ident.TopicPartition) {
 	if _, ok := f.entries[tp]; ok {
 		delete(f.entries, tp)
 		f.dirty = true
@@ -31,7 +32,7 @@ func (f *offsetFile) drop(tp TopicPartition) {
 }
 
 // set changes a log's entry, which reaches the disk with the next write.
-func (f *offsetFile) set(tp TopicPartition, o batch.Offset) {
+func (f *offsetFile) set(tp ident.TopicPartition, o batch.Offset) {
 	if f.entries == nil {
 		f.entries = offsetsByLog{}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/sidefile"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -26,7 +27,9 @@ type Truncation struct {
 // TruncateAtDamage truncates a standalone log at the first batch that is damaged or out of sequence, even if
 // intact batches follow, which normal recovery refuses to do. All removed data is first saved in .damaged
 // files. The log must not be open. ok is false if the log has no damage.
-func TruncateAtDamage(fsys vfs.FS, parent string, tp TopicPartition) (result Truncation, ok bool, err error) {
+func TruncateAtDamage(
+	fsys vfs.FS, parent string, tp ident.TopicPartition,
+) (result Truncation, ok bool, err error) {
 	dir := filepath.Join(parent, tp.String())
 	ents, err := fsys.ReadDir(dir)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -32,7 +33,7 @@ func damagedStandaloneLog(t *testing.T, segment int) (m *vfs.Mem, spec Spec, goo
 // files. If it fails or is killed at any step, a second call completes it.
 func TestTruncateAtDamage(t *testing.T) {
 	t.Parallel()
-	tp := TopicPartition{Topic: "t", Partition: 0}
+	tp := ident.TopicPartition{Topic: "t", Partition: 0}
 	for segment := range 3 {
 		for n := 1; ; n++ {
 			m, spec, good := damagedStandaloneLog(t, segment)

@@ -45,7 +45,7 @@ type DirOptions struct {
 	// Offline holds the logs that the owner does not open, unless it calls Readmit. It has them verified when it
 	// next opens them. They keep their checkpoint entries even without a folder, and do not prevent a clean
 	// shutdown. The Dir takes over the map, and guards it with mu.
-	Offline map[TopicPartition]bool
+	Offline map[ident.TopicPartition]bool
 }
 
 // Dir is one entry of log.dirs, locked by this process.
@@ -84,16 +84,16 @@ type Dir struct {
 	// mu guards all fields below. It is never held during I/O: placing a new log takes it in every directory,
 	// so one stalled disk would otherwise stop the broker's metadata.
 	mu              sync.Mutex
-	logs            map[TopicPartition]*Log   // the open logs, including future logs
-	unopened        map[TopicPartition]bool   // the logs on disk that are not open
-	unopenedFutures map[TopicPartition]string // the folder names of the future logs on disk that are not open
-	recovered       map[TopicPartition]bool   // the logs and future logs that RecoverUnopened has recovered
+	logs            map[ident.TopicPartition]*Log   // the open logs, including future logs
+	unopened        map[ident.TopicPartition]bool   // the logs on disk that are not open
+	unopenedFutures map[ident.TopicPartition]string // the folder of each future log that is not open
+	recovered       map[ident.TopicPartition]bool   // the logs and future logs done by RecoverUnopened
 
 	recoveryPoints, startOffsets, cleanedOffsets offsetFile
 
-	staleEntries  map[TopicPartition]bool // removed logs that the checkpoint files may still list
-	pointsSavedMs int64                   // when Checkpoint last wrote the recovery points
-	strays        []string                // the names of the stray folders that OpenDir found
+	staleEntries  map[ident.TopicPartition]bool // removed logs that the checkpoint files may still list
+	pointsSavedMs int64                         // when Checkpoint last wrote the recovery points
+	strays        []string                      // the names of the stray folders that OpenDir found
 
 	removalsMu      sync.Mutex
 	pendingRemovals []pendingRemoval
@@ -131,9 +131,9 @@ func newDir(fsys vfs.FS, path string, o DirOptions) *Dir {
 		o.Now = func() int64 { return time.Now().UnixMilli() }
 	}
 	d := &Dir{
-		fs: fsys, path: path, opts: o, shutdownEpoch: -1, logs: map[TopicPartition]*Log{},
-		unopened: map[TopicPartition]bool{}, unopenedFutures: map[TopicPartition]string{},
-		staleEntries: map[TopicPartition]bool{}, recovered: map[TopicPartition]bool{},
+		fs: fsys, path: path, opts: o, shutdownEpoch: -1, logs: map[ident.TopicPartition]*Log{},
+		unopened: map[ident.TopicPartition]bool{}, unopenedFutures: map[ident.TopicPartition]string{},
+		staleEntries: map[ident.TopicPartition]bool{}, recovered: map[ident.TopicPartition]bool{},
 	}
 	d.recoveryPoints.dirty, d.startOffsets.dirty = true, true // These files exist even without entries.
 	d.commits.init(d)
@@ -204,11 +204,11 @@ func (d *Dir) load() error {
 
 // loadCheckpoint reads an offset checkpoint. A corrupt file counts as empty. For the recovery points that is
 // safe, because a log without a recovery point is verified in full.
-func (d *Dir) loadCheckpoint(name string) (map[TopicPartition]batch.Offset, error) {
+func (d *Dir) loadCheckpoint(name string) (map[ident.TopicPartition]batch.Offset, error) {
 	m, err := sidefile.LoadOffsetMap(d.fs, filepath.Join(d.path, name))
 	if errors.Is(err, ErrCorrupt) {
 		d.warn("ignoring a corrupt checkpoint file", "error", err)
-		return map[TopicPartition]batch.Offset{}, nil
+		return map[ident.TopicPartition]batch.Offset{}, nil
 	}
 	return m, err
 }
@@ -250,7 +250,7 @@ func (d *Dir) listFolders() error {
 func (d *Dir) MayHaveLostWrites() bool { return !d.cleanShutdown && !d.sameBoot }
 
 // UnopenedLogs returns the logs that are on disk and not open, sorted by name.
-func (d *Dir) UnopenedLogs() []TopicPartition {
+func (d *Dir) UnopenedLogs() []ident.TopicPartition {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return slices.SortedFunc(maps.Keys(d.unopened), ident.TopicPartition.Compare)
@@ -263,12 +263,12 @@ func (d *Dir) Strays() []string { return d.strays }
 func (d *Dir) Has(topic string, partition int32) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	tp := TopicPartition{Topic: topic, Partition: partition}
+	tp := ident.TopicPartition{Topic: topic, Partition: partition}
 	return d.unopened[tp] || d.logs[tp] != nil && !d.logs[tp].isFuture.Load()
 }
 
 // HasUnopenedFuture reports whether a future log is on disk in this directory, and not open.
-func (d *Dir) HasUnopenedFuture(tp TopicPartition) bool {
+func (d *Dir) HasUnopenedFuture(tp ident.TopicPartition) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.unopenedFutures[tp] != ""
@@ -293,7 +293,7 @@ func (d *Dir) Open(s Spec) (l *Log, err error) {
 
 // open implements Open. If future is set, it opens the future log of that name instead.
 func (d *Dir) open(s Spec, future bool) (*Log, error) {
-	tp := TopicPartition{Topic: s.Topic, Partition: s.Partition}
+	tp := ident.TopicPartition{Topic: s.Topic, Partition: s.Partition}
 	d.mu.Lock()
 	if d.logs[tp] != nil {
 		d.mu.Unlock()
@@ -361,7 +361,7 @@ func OpenStandalone(fsys vfs.FS, parent string, s Spec, o DirOptions) (*Log, err
 		if err := fsys.SyncDir(parent); err != nil { // A killed process may have left the folder's name unsynced.
 			return nil, err
 		}
-		d.unopened[TopicPartition{Topic: s.Topic, Partition: s.Partition}] = true
+		d.unopened[ident.TopicPartition{Topic: s.Topic, Partition: s.Partition}] = true
 	}
 	return d.Open(s)
 }
@@ -370,7 +370,7 @@ func OpenStandalone(fsys vfs.FS, parent string, s Spec, o DirOptions) (*Log, err
 func (d *Dir) Log(topic string, partition int32) *Log {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.logs[TopicPartition{Topic: topic, Partition: partition}]
+	return d.logs[ident.TopicPartition{Topic: topic, Partition: partition}]
 }
 
 // Logs returns the open logs, sorted by name.
@@ -388,14 +388,14 @@ func (d *Dir) unregister(l *Log) {
 	defer d.checkpointMu.Unlock()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	tp := TopicPartition{Topic: l.spec.Topic, Partition: l.spec.Partition}
+	tp := ident.TopicPartition{Topic: l.spec.Topic, Partition: l.spec.Partition}
 	delete(d.logs, tp)
 	d.dropCheckpointEntries(tp)
 }
 
 // dropCheckpointEntries drops a removed log's checkpoint entries in memory. The caller holds checkpointMu
 // and mu.
-func (d *Dir) dropCheckpointEntries(tp TopicPartition) {
+func (d *Dir) dropCheckpointEntries(tp ident.TopicPartition) {
 	d.recoveryPoints.drop(tp)
 	d.startOffsets.drop(tp)
 	d.cleanedOffsets.drop(tp)
@@ -407,7 +407,7 @@ func (d *Dir) dropCheckpointEntries(tp TopicPartition) {
 // point and start offset.
 func (d *Dir) eraseStaleCheckpointEntries(l *Log) error {
 	d.mu.Lock()
-	stale := d.staleEntries[TopicPartition{Topic: l.spec.Topic, Partition: l.spec.Partition}]
+	stale := d.staleEntries[ident.TopicPartition{Topic: l.spec.Topic, Partition: l.spec.Partition}]
 	d.mu.Unlock()
 	if !stale || d.standalone {
 		return nil
@@ -418,7 +418,7 @@ func (d *Dir) eraseStaleCheckpointEntries(l *Log) error {
 // DeleteUnopened deletes a log that is on disk and not open. Like Log.Delete it renames the folder, but the
 // next PurgeDeleted removes that without waiting for file.delete.delay.ms.
 func (d *Dir) DeleteUnopened(topic string, partition int32) error {
-	tp := TopicPartition{Topic: topic, Partition: partition}
+	tp := ident.TopicPartition{Topic: topic, Partition: partition}
 	_, err := d.renameToDeletedOrStray(tp, logdir.SuffixDirDelete)
 	return err
 }
@@ -426,10 +426,11 @@ func (d *Dir) DeleteUnopened(topic string, partition int32) error {
 // RenameToStray renames the folder of a log that is on disk and not open to end in -stray, and returns its
 // new path.
 func (d *Dir) RenameToStray(topic string, partition int32) (path string, err error) {
-	return d.renameToDeletedOrStray(TopicPartition{Topic: topic, Partition: partition}, logdir.SuffixDirStray)
+	tp := ident.TopicPartition{Topic: topic, Partition: partition}
+	return d.renameToDeletedOrStray(tp, logdir.SuffixDirStray)
 }
 
-func (d *Dir) renameToDeletedOrStray(tp TopicPartition, suffix string) (path string, err error) {
+func (d *Dir) renameToDeletedOrStray(tp ident.TopicPartition, suffix string) (path string, err error) {
 	// The log may still be open because its Delete failed on a full disk. The folder is then renamed by
 	// Log.renameAndClose, which also closes the log, because the retry of that Delete would fail if the folder
 	// were gone.

@@ -15,6 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -321,7 +322,7 @@ func TestLogsOpenInParallel(t *testing.T) {
 	m := vfs.NewMem()
 	d := openDir(t, m)
 	var specs []Spec
-	marks := map[TopicPartition]batch.Offset{}
+	marks := map[ident.TopicPartition]batch.Offset{}
 	for i := range int32(20) {
 		specs = append(specs, Spec{Topic: "t", ID: testID, Partition: i, Config: testConfig()})
 		l, err := d.Open(specs[i])
@@ -356,8 +357,8 @@ func TestLogsOpenInParallel(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i, l := range logs {
-		if l != nil && (l.EndOffset() != hw[TopicPartition{Topic: "t", Partition: int32(i)}] || l.EndOffset() == 0) {
-			t.Errorf("log %d ends at %d, its high watermark was %d", i, l.EndOffset(), hw[TopicPartition{Topic: "t", Partition: int32(i)}])
+		if l != nil && (l.EndOffset() != hw[ident.TopicPartition{Topic: "t", Partition: int32(i)}] || l.EndOffset() == 0) {
+			t.Errorf("log %d ends at %d, its high watermark was %d", i, l.EndOffset(), hw[ident.TopicPartition{Topic: "t", Partition: int32(i)}])
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/sidefile"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -19,7 +20,7 @@ const fileDoubt = ".kalda_doubt"
 
 // Doubts maps each log that may lack records to a number that says how likely it is that the log lacks
 // records. This package only stores the numbers. See replica.Doubt for their meaning.
-type Doubts map[TopicPartition]uint8
+type Doubts map[ident.TopicPartition]uint8
 
 // LoadDoubts reads the doubts recorded in a log directory. all is set if the file is empty or malformed,
 // which puts every log in doubt.

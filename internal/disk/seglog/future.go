@@ -17,7 +17,7 @@ import (
 // addUnopenedFuture registers a future log that an interrupted move left. name is the name of its folder. A
 // partition can have only one future log in a directory, so if another folder was registered earlier, that
 // folder is ignored with a warning.
-func (d *Dir) addUnopenedFuture(tp TopicPartition, name string) {
+func (d *Dir) addUnopenedFuture(tp ident.TopicPartition, name string) {
 	if old, ok := d.unopenedFutures[tp]; ok {
 		d.warnUnusedFuture(old)
 	}
@@ -33,7 +33,7 @@ func (d *Dir) warnUnusedFuture(name string) {
 }
 
 // UnopenedFutures returns the future logs that are on disk and not open, sorted by name.
-func (d *Dir) UnopenedFutures() []TopicPartition {
+func (d *Dir) UnopenedFutures() []ident.TopicPartition {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return slices.SortedFunc(maps.Keys(d.unopenedFutures), ident.TopicPartition.Compare)
@@ -42,13 +42,13 @@ func (d *Dir) UnopenedFutures() []TopicPartition {
 // RenameFutureToStray renames the folder of a future log that is not open to end in -stray, and returns its
 // new path.
 func (d *Dir) RenameFutureToStray(topic string, partition int32) (path string, err error) {
-	tp := TopicPartition{Topic: topic, Partition: partition}
+	tp := ident.TopicPartition{Topic: topic, Partition: partition}
 	return d.renameFuture(tp, logdir.UniqueFolderName(topic, partition, logdir.SuffixDirStray))
 }
 
 // DeleteFuture deletes a future log that is not open, as DeleteUnopened does for other logs.
 func (d *Dir) DeleteFuture(topic string, partition int32) error {
-	path, err := d.renameFuture(TopicPartition{Topic: topic, Partition: partition},
+	path, err := d.renameFuture(ident.TopicPartition{Topic: topic, Partition: partition},
 		logdir.UniqueFolderName(topic, partition, logdir.SuffixDirDelete))
 	if err == nil {
 		d.scheduleRemoval(path, 0)
@@ -59,7 +59,7 @@ func (d *Dir) DeleteFuture(topic string, partition int32) error {
 // FutureTopicID returns the topic id of a future log that is not open, or zero if it has none.
 func (d *Dir) FutureTopicID(topic string, partition int32) ([16]byte, error) {
 	d.mu.Lock()
-	name, ok := d.unopenedFutures[TopicPartition{Topic: topic, Partition: partition}]
+	name, ok := d.unopenedFutures[ident.TopicPartition{Topic: topic, Partition: partition}]
 	d.mu.Unlock()
 	if !ok {
 		return [16]byte{}, nil
@@ -73,7 +73,7 @@ func (d *Dir) PromoteFuture(topic string, partition int32) error {
 	if d.Has(topic, partition) { // An earlier call has renamed the folder.
 		return d.fs.SyncDir(d.path)
 	}
-	tp := TopicPartition{Topic: topic, Partition: partition}
+	tp := ident.TopicPartition{Topic: topic, Partition: partition}
 	path, err := d.renameFuture(tp, tp.String())
 	if path != "" {
 		d.mu.Lock()
@@ -85,7 +85,7 @@ func (d *Dir) PromoteFuture(topic string, partition int32) error {
 
 // renameFuture durably renames the folder of a future log that is not open, and returns its new path. It
 // returns the path together with an error if only the sync failed.
-func (d *Dir) renameFuture(tp TopicPartition, name string) (path string, err error) {
+func (d *Dir) renameFuture(tp ident.TopicPartition, name string) (path string, err error) {
 	d.mu.Lock()
 	old, ok := d.unopenedFutures[tp]
 	d.mu.Unlock()
@@ -109,7 +109,7 @@ func (d *Dir) renameFuture(tp TopicPartition, name string) (path string, err err
 
 // openFuture opens the future log of an interrupted move, or starts a new one.
 func (d *Dir) openFuture(s Spec) (*Log, error) {
-	tp := TopicPartition{Topic: s.Topic, Partition: s.Partition}
+	tp := ident.TopicPartition{Topic: s.Topic, Partition: s.Partition}
 	l, err := d.open(s, true)
 	if errors.Is(err, ErrTopicIDMismatch) { // The folder is of an older topic of that name.
 		if err := d.DeleteFuture(s.Topic, s.Partition); err != nil {

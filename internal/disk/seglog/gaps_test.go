@@ -9,6 +9,7 @@ import (
 
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -105,7 +106,7 @@ func TestDropMissingSegments_KeepsTheIndexesOfAGapThatWasNotRecorded(t *testing.
 }
 
 func TestReadmit(t *testing.T) {
-	tp := TopicPartition{Topic: "t"}
+	tp := ident.TopicPartition{Topic: "t"}
 	for name, c := range map[string]struct {
 		removed            string
 		wantStart, wantEnd batch.Offset
@@ -119,10 +120,10 @@ func TestReadmit(t *testing.T) {
 			logOfFiveSegments(t, d)
 			noErrors(t, d.Close(1), disk.RemoveAll(c.removed))
 			options := quietOptions
-			options.Offline = map[TopicPartition]bool{tp: true}
+			options.Offline = map[ident.TopicPartition]bool{tp: true}
 			d, err := OpenDir(disk, "/data", options)
 			noErrors(t, err)
-			noErrors(t, d.Readmit([]TopicPartition{tp}, map[TopicPartition]batch.Offset{tp: 3}))
+			noErrors(t, d.Readmit([]ident.TopicPartition{tp}, map[ident.TopicPartition]batch.Offset{tp: 3}))
 			if points, _ := vfs.ReadFile(disk, "/data/"+logdir.FileRecoveryPoints); strings.Contains(string(points), "t 0") {
 				t.Errorf("the recovery points are %q; want none for a log that was not verified", points)
 			}

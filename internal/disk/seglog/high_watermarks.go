@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalda/kalda/internal/disk/sidefile"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -19,10 +20,8 @@ type highWatermarkFile struct {
 }
 
 // entry returns the high watermark that the file has for tp, or 0.
-func (f *highWatermarkFile) entry(tp TopicPartition) batch.Offset {
-	i, found := slices.BinarySearchFunc(f.onDisk, tp, func(e logdir.PartitionOffset, tp TopicPartition) int {
-		return e.Compare(tp)
-	})
+func (f *highWatermarkFile) entry(tp ident.TopicPartition) batch.Offset {
+	i, found := slices.BinarySearchFunc(f.onDisk, tp, logdir.PartitionOffset.Compare)
 	if !found {
 		return 0
 	}
@@ -30,7 +29,7 @@ func (f *highWatermarkFile) entry(tp TopicPartition) batch.Offset {
 }
 
 // LoadHighWatermarks reads replication-offset-checkpoint.
-func (d *Dir) LoadHighWatermarks() (map[TopicPartition]batch.Offset, error) {
+func (d *Dir) LoadHighWatermarks() (map[ident.TopicPartition]batch.Offset, error) {
 	f := &d.highWatermarks
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -44,7 +43,7 @@ func (d *Dir) LoadHighWatermarks() (map[TopicPartition]batch.Offset, error) {
 }
 
 // SavedHighWatermark returns the high watermark that is known to be on disk for a log, or 0.
-func (d *Dir) SavedHighWatermark(tp TopicPartition) batch.Offset {
+func (d *Dir) SavedHighWatermark(tp ident.TopicPartition) batch.Offset {
 	f := &d.highWatermarks
 	f.mu.Lock()
 	defer f.mu.Unlock()

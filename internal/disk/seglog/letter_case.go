@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -29,7 +30,7 @@ func (d *Dir) IgnoresCase() bool { return d.ignoresCase }
 // checkCaseCollision refuses a new log whose folder name differs from another log's only in case, if the file
 // system ignores case. It searches the Dir's maps of logs and not the disk, because an open log has no folder
 // before its first append. The caller holds mu.
-func (d *Dir) checkCaseCollision(tp TopicPartition) error {
+func (d *Dir) checkCaseCollision(tp ident.TopicPartition) error {
 	if !d.ignoresCase {
 		return nil
 	}
@@ -45,7 +46,7 @@ func (d *Dir) checkCaseCollision(tp TopicPartition) error {
 }
 
 // caseVariant returns the name of a log that differs from tp only in case, or "".
-func caseVariant[V any](logs map[TopicPartition]V, tp TopicPartition) string {
+func caseVariant[V any](logs map[ident.TopicPartition]V, tp ident.TopicPartition) string {
 	for other := range logs {
 		if other.Partition == tp.Partition && other != tp && strings.EqualFold(other.Topic, tp.Topic) {
 			return other.String()

@@ -11,6 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/filecache"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -112,8 +113,8 @@ func newLog(d *Dir, s Spec, name string) *Log {
 
 func (l *Log) String() string { return logdir.LogName(l.spec.Topic, l.spec.Partition) }
 
-func (l *Log) topicPartition() TopicPartition {
-	return TopicPartition{Topic: l.spec.Topic, Partition: l.spec.Partition}
+func (l *Log) topicPartition() ident.TopicPartition {
+	return ident.TopicPartition{Topic: l.spec.Topic, Partition: l.spec.Partition}
 }
 
 // Path returns the path of the log's folder.

@@ -5,11 +5,12 @@ import (
 	"slices"
 
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // RelistOffline finds out again whether a log of DirOptions.Offline has a folder, which an operator may have
 // restored or removed since the directory was opened.
-func (d *Dir) RelistOffline(tp TopicPartition) error {
+func (d *Dir) RelistOffline(tp ident.TopicPartition) error {
 	entries, err := d.fs.ReadDir(d.path) // Stat could find a log whose name differs in case.
 	if err != nil {
 		return err
@@ -28,7 +29,7 @@ func (d *Dir) RelistOffline(tp TopicPartition) error {
 
 // Readmit lets the owner open logs of DirOptions.Offline after all. Open verifies all their batches. starts
 // has their entries for the checkpoint of start offsets.
-func (d *Dir) Readmit(logs []TopicPartition, starts map[TopicPartition]batch.Offset) error {
+func (d *Dir) Readmit(logs []ident.TopicPartition, starts map[ident.TopicPartition]batch.Offset) error {
 	entries, err := d.fs.ReadDir(d.path)
 	if err != nil {
 		return err
@@ -64,7 +65,7 @@ func (d *Dir) Readmit(logs []TopicPartition, starts map[TopicPartition]batch.Off
 }
 
 // ForgetOffline takes a log out of DirOptions.Offline, once its replica has been removed from the broker.
-func (d *Dir) ForgetOffline(tp TopicPartition) {
+func (d *Dir) ForgetOffline(tp ident.TopicPartition) {
 	d.checkpointMu.Lock()
 	defer d.checkpointMu.Unlock()
 	d.mu.Lock()
@@ -77,7 +78,7 @@ func (d *Dir) ForgetOffline(tp TopicPartition) {
 
 // isOffline reports whether a log is in DirOptions.Offline. The way in which the last run ended says nothing
 // about such a log, which may not have been open then.
-func (d *Dir) isOffline(tp TopicPartition) bool {
+func (d *Dir) isOffline(tp ident.TopicPartition) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.opts.Offline[tp]

@@ -7,6 +7,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/survey"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -57,7 +58,7 @@ func TestSurveyTellsLossFromDamage(t *testing.T) {
 
 func TestSurveyOfAMissingSegment(t *testing.T) {
 	t.Parallel()
-	m, tp := threeSegments(t), TopicPartition{Topic: "t"}
+	m, tp := threeSegments(t), ident.TopicPartition{Topic: "t"}
 	noErrors(t, m.Remove(segmentFile(0)))
 	s, err := survey.Dir(m, "/data")
 	noErrors(t, err)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // errAmbiguousGap is the error of RecoverUnopened for a log that can be recovered only when it is opened with
@@ -14,9 +15,9 @@ var errAmbiguousGap = errors.New("there is a gap between segments, and without t
 
 // unrecoveredLogs returns the logs and future logs that were neither opened nor recovered in this run. The
 // caller holds mu.
-func (d *Dir) unrecoveredLogs() []TopicPartition {
+func (d *Dir) unrecoveredLogs() []ident.TopicPartition {
 	names := slices.AppendSeq(slices.Collect(maps.Keys(d.unopened)), maps.Keys(d.unopenedFutures))
-	return slices.DeleteFunc(names, func(tp TopicPartition) bool {
+	return slices.DeleteFunc(names, func(tp ident.TopicPartition) bool {
 		return d.recovered[tp] || d.opts.Offline[tp]
 	})
 }
@@ -26,7 +27,7 @@ func (d *Dir) unrecoveredLogs() []TopicPartition {
 // can record neither a clean shutdown nor the boot id, so every later shutdown looks like a power loss.
 //
 // No log may be opened, renamed or deleted meanwhile.
-func (d *Dir) RecoverUnopened(skip func(TopicPartition) bool) (err error) {
+func (d *Dir) RecoverUnopened(skip func(ident.TopicPartition) bool) (err error) {
 	if d.cleanShutdown {
 		return nil
 	}
@@ -39,7 +40,7 @@ func (d *Dir) RecoverUnopened(skip func(TopicPartition) bool) (err error) {
 	return err
 }
 
-func (d *Dir) recoverUnopened(tp TopicPartition) error {
+func (d *Dir) recoverUnopened(tp ident.TopicPartition) error {
 	d.mu.Lock()
 	folder, future := d.unopenedFutures[tp]
 	d.mu.Unlock()

@@ -11,6 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/disk/vfs/vfstest"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
@@ -25,7 +26,7 @@ func TestRecoverUnopenedDoesNotGuessTheCleanupPolicy(t *testing.T) {
 			vfs.WriteFile(m, segmentFile(9), oneBatch(t, 9, 3, 1, 1)),
 			vfs.WriteFile(m, filepath.Join("/data", logdir.FileRecoveryPoints), []byte("0\n1\nt 0 0\n")))
 		d := openDir(t, m)
-		if d.RecoverUnopened(func(TopicPartition) bool { return false }) == nil {
+		if d.RecoverUnopened(func(ident.TopicPartition) bool { return false }) == nil {
 			t.Error("the log counts as recovered")
 		}
 		spec, want := Spec{Topic: "t", Config: testConfig()}, batch.Offset(3)
@@ -49,7 +50,7 @@ func TestRecoverUnopenedKeepsTheEpochsOfRemoteOffsets(t *testing.T) {
 			vfs.WriteFile(m, segmentFile(9), oneBatch(t, 9, 3, 1, 1)),
 			vfs.WriteFile(m, filepath.Join("/data/t-0", logdir.FileEpochs), logdir.EncodeEpochs([]EpochEntry{{Epoch: 0, Start: 2}, {Epoch: 1, Start: 6}})))
 		d := openDir(t, m)
-		noErrors(t, d.RecoverUnopened(func(TopicPartition) bool { return false }))
+		noErrors(t, d.RecoverUnopened(func(ident.TopicPartition) bool { return false }))
 		spec := Spec{Topic: "t", Config: testConfig()}
 		spec.Config.Tiered = tiered
 		l, err := d.Open(spec)
@@ -68,7 +69,7 @@ func TestKeptEpochsCauseNoWarningAboutTheLogEnd(t *testing.T) {
 		vfs.WriteFile(m, segmentFile(9), oneBatch(t, 9, 3, 1, 1)),
 		vfs.WriteFile(m, filepath.Join("/data/t-0", logdir.FileEpochs), logdir.EncodeEpochs([]EpochEntry{{Epoch: 1, Start: 6}})))
 	d := openDir(t, m)
-	noErrors(t, d.RecoverUnopened(func(TopicPartition) bool { return false }), d.Close(1))
+	noErrors(t, d.RecoverUnopened(func(ident.TopicPartition) bool { return false }), d.Close(1))
 
 	var logged strings.Builder
 	d, err := OpenDir(m, "/data", DirOptions{Logger: slog.New(slog.NewTextHandler(&logged, nil))})
@@ -90,7 +91,7 @@ func TestKeptEpochsDoNotChangeTheEndOfADamagedLog(t *testing.T) {
 		noErrors(t, m.MkdirAll("/data/t-0", 0o755), vfs.WriteFile(m, segmentFile(9), intact),
 			vfs.WriteFile(m, filepath.Join("/data/t-0", logdir.FileEpochs), logdir.EncodeEpochs([]EpochEntry{{Epoch: 1, Start: epochStart}})))
 		d := openDir(t, m)
-		noErrors(t, d.RecoverUnopened(func(TopicPartition) bool { return false }), d.Close(1))
+		noErrors(t, d.RecoverUnopened(func(ident.TopicPartition) bool { return false }), d.Close(1))
 		damaged := slices.Clone(intact)
 		damaged[pos] ^= 0x10
 		noErrors(t, vfs.WriteFile(m, segmentFile(9), damaged))

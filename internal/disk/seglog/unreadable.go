@@ -10,11 +10,12 @@ import (
 	"syscall"
 
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
 // LogOfFile returns the log whose folder holds a file.
-func LogOfFile(path string) (tp TopicPartition, ok bool) {
+func LogOfFile(path string) (tp ident.TopicPartition, ok bool) {
 	tp.Topic, tp.Partition, ok = logdir.ParseLogName(filepath.Base(filepath.Dir(path)))
 	return tp, ok
 }
