@@ -4,8 +4,9 @@
 // its own. The folder holds segments of record batches, each with an offset index, a time index and a
 // transaction index, as well as producer snapshots and a leader epoch checkpoint.
 //
-// The package implements formats and durability, not policy. The log's owner, which is the code that opened
-// it, decides what may be appended, read or deleted, and passes in the time and the high watermark.
+// The package implements formats and durability, and finds the segments that are past a Config's retention.
+// The log's owner, which is the code that opened it, decides what is appended, read or deleted, and passes in
+// the time and the high watermark.
 //
 // # Terms
 //
