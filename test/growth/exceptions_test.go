@@ -28,7 +28,7 @@ var (
 	}
 	epochProbes = &exception{
 		name: "epoch-probes", bound: linear,
-		reason: "a stale epoch file can be wrong in any old entry, so opening a log reads the batches at each change of its leader epoch (seglog.Log.verifyEpochs)",
+		reason: "a stale epoch file can be wrong in any old entry, so opening a log reads the batches at each change of its leader epoch (seglog.epochAudit.verify)",
 	}
 	coveredMetadata = &exception{
 		name: "covered-metadata", bound: linear,

@@ -8,8 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// Partition identifies a partition by topic id and partition number. It is not an ident.TopicIDPartition,
-// because the broker logs it as it is, with the names of its fields.
+// Partition identifies a partition by topic id and partition number.
 type Partition struct {
 	topic  UUID
 	number int32

@@ -20,7 +20,7 @@ import (
 // checkpoint of start offsets or in the name of the first segment.
 //
 // Readers need no lock. Changes hold Log.mu, or precede the log's first use. The exceptions are pin and
-// confirmDurable, which use compare-and-swap.
+// confirmDurable, which use only atomic operations.
 type logStart struct {
 	// local is the first offset that can be read on this disk. Deletions raise it, and a reset moves it.
 	local atomic.Int64

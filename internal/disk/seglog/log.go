@@ -97,7 +97,7 @@ type Log struct {
 
 	// flushMu is held for a whole flush, and by operations that must not overlap one. It is taken before mu.
 	flushMu sync.Mutex
-	// mu is held for every change to the log.
+	// mu is held for every change to the batches of a log in use. A part says which of its changes need no lock.
 	mu sync.Mutex
 }
 

@@ -10,7 +10,8 @@ import (
 //
 // Invariant: before batches are written at the end, no bytes of a failed write follow it in the active
 // segment, and no checkpoint on disk names a later offset. write ensures the first, and
-// Log.invalidateBeyondEnd the second.
+// Log.invalidateBeyondEnd the second. The target of a Replacement is exempt from the second, because the
+// checkpoints describe the old log until the swap.
 //
 // Readers need no lock for the atomic fields. Log.mu guards the others.
 type logEnd struct {

@@ -16,7 +16,8 @@ import (
 // logFolder is a log's folder: where it is, which marker files it holds, and which names are not synced yet.
 //
 // Invariant: while the log is in use, a goroutine that holds Log.mu or Log.flushMu, or is between holdPath
-// and releasePath, finds the folder at path. A rename excludes all three.
+// and releasePath, finds the folder at path. A rename excludes all three. The target of a Replacement is
+// renamed without its locks, because nothing else uses it yet.
 //
 // Readers of the path need no lock. Log.mu guards the fields that are neither atomic nor locks.
 type logFolder struct {

@@ -120,7 +120,8 @@ func (c *segmentRecovery) recoverEpoch(b *segscan.Header) {
 
 // scan rebuilds the index entries that indexes covers, adds the missing ones, and verifies the
 // checksums that batches covers. It returns the offset after the last batch, and false if it truncated the
-// segment. nextBase is the next segment's base offset, or MaxInt64.
+// segment. nextBase is the next segment's base offset, or MaxInt64. batches also says where damage may be
+// mended, and from which batches leader epochs are recovered.
 func (s *segment) scan(indexes, batches recovery, nextBase batch.Offset) (batch.Offset, bool, error) {
 	c, err := s.startRecovery(nextBase)
 	if err != nil {

@@ -19,7 +19,8 @@ import (
 // Invariant: endWhenLowered is stored before the level falls. So whoever sees NoDoubt also sees the offset
 // up to which the log must be synced before the doubt may be removed from the disk.
 type doubtState struct {
-	// level is a replica.Doubt. The start sets it, and it falls to NoDoubt once the replica has caught up.
+	// level is a replica.Doubt. The start sets it, and SetLog may raise it from DoubtSynced to DoubtTorn. It
+	// falls to NoDoubt once the replica has caught up.
 	level atomic.Uint32
 	// endWhenLowered is the log end offset at the time when the level last fell.
 	endWhenLowered atomic.Int64

@@ -19,7 +19,8 @@ const enoughForAnyFetch = 1 << 30
 // and uncommittedBytes, so the caller of a method that uses them holds mu.
 //
 // Invariant: a fetch may be woken too early, but never too late. So uncommittedBytes never understates, and
-// a suspension ends with the first change that its follower has to see.
+// a suspension ends with the first change that its follower has to see. The exception is an append that
+// fails after its write. Its batch is not announced, so a fetch finds it at its timeout or the next append.
 type FetchWaiters struct {
 	consumers waiting.List // woken when the high watermark moves
 	followers waiting.List // woken by appends

@@ -10,7 +10,7 @@ import (
 // accounting ties a connection to Config.Clients. Only the connection's goroutine changes it.
 //
 // Invariant: the pending requests all have the same client id, and reach the meter before it is given
-// another.
+// another. The exception is a connection that a node uses, whose meter is excluded from the reports.
 type accounting struct {
 	meter    *traffic.Meter // set once, before the first request is served; nil on a controller listener
 	clientID string         // under which meter counts
@@ -46,7 +46,7 @@ func (a *accounting) excludeAsNode() {
 	a.meter.Exclude()
 }
 
-// add counts r as pending. If its client id differs from the last one, the caller has called flush.
+// add counts r as pending. If it is a client's, and its client id is new, the caller has called flush.
 func (a *accounting) add(r *Request) {
 	a.clientID = r.ClientID
 	a.pending.Requests++

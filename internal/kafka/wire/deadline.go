@@ -10,7 +10,7 @@ import (
 
 // Every frame that is being received or sent must make progress. Normally its connection is closed
 // Config.MaxIdle after the last byte. If the frame holds memory that other connections are waiting for, the
-// shorter deadlines of missedRequestDeadline and missedReplyDeadline apply. A reply that is sent from a
+// shorter deadlines of missedFrameDeadline apply. A reply that is sent from a
 // deleted file keeps that file's disk space in use, and therefore also has the shorter deadline for replies.
 
 const (
