@@ -258,6 +258,10 @@ func (l *Log) roll(now int64, base batch.Offset) error {
 // sealAndAddSegment is roll, but also keeps an empty segment.
 func (l *Log) sealAndAddSegment(now int64, base batch.Offset) error {
 	s := l.active()
+	// A load takes the size of a sealed segment from its file.
+	if err := l.end.removePartialWrite(s); err != nil {
+		return err
+	}
 	// A power loss could leave a gap after the old segment. If recovery would take that gap for the result of
 	// compaction, the old segment must be durable before the new one exists.
 	if !l.dir.standalone && l.compactionExplainsGap(l.EndOffset()) {

@@ -44,24 +44,38 @@ func (e *logEnd) beginTruncation() {
 func (e *logEnd) truncationCount() int64 { return e.truncations.Load() }
 
 // write writes b at position size, the end of the active segment s. If the write fails, it truncates whatever
-// was written. If the truncation fails too, the next call truncates before it writes.
+// was written. If the truncation fails too, the next write or roll repeats it.
 func (e *logEnd) write(s *segment, b []byte, size int64) error {
+	if err := e.removePartialWrite(s); err != nil {
+		return err
+	}
 	h, err := s.open()
 	if err != nil {
 		return err
 	}
 	defer h.Release()
-	if e.hasPartialWrite {
-		if err := h.Truncate(size); err != nil {
-			return err
-		}
-		e.hasPartialWrite = false
-	}
 	// The byte count of WriteAt does not show whether anything was written: os.File reports 0 for a write that
 	// filled the disk with a part of b.
 	_, err = h.WriteAt(b, size)
 	e.hasPartialWrite = err != nil && h.Truncate(size) != nil
 	return err
+}
+
+// removePartialWrite truncates the bytes that a failed write may have left in the active segment s.
+func (e *logEnd) removePartialWrite(s *segment) error {
+	if !e.hasPartialWrite {
+		return nil
+	}
+	h, err := s.open()
+	if err != nil {
+		return err
+	}
+	defer h.Release()
+	if err := h.Truncate(s.size.Load()); err != nil {
+		return err
+	}
+	e.hasPartialWrite = false
+	return nil
 }
 
 // noteEmptyBatch records that an appended batch without records ends before offset end.
