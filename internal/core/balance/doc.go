@@ -1,4 +1,4 @@
-// Package balance decides where a Kafka cluster's replicas go, and how to get them there. It sees only what
+// Package balance plans the moves of a Kafka cluster's existing replicas, and their order. It sees only what
 // the admin protocol tells, as a Cluster, so it works for Apache's brokers too.
 //
 // NewPlan returns at most one Move for each partition. Its goals, of which a later one never worsens an
