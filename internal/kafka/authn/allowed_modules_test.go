@@ -20,7 +20,7 @@ func TestSystemPropertiesRestrictLoginModules(t *testing.T) {
 		{disallowedModulesProperty, "a.B", true},
 	} {
 		if _, err := NewClient(client, map[string]string{c.property: c.list}); (err == nil) != c.allowed {
-			t.Errorf("%+v: %v", c, err)
+			t.Errorf("%s=%s: NewClient() = %v; want success: %t", c.property, c.list, err, c.allowed)
 		}
 	}
 }

@@ -210,7 +210,7 @@ func TestCompressedChunksAreLoadedOnce(t *testing.T) {
 		tier.blocks.setLimit(1 << 20)
 		l, err := tier.loadLayout(s, 1)
 		if err != nil || len(l.blocks) < 2 {
-			t.Fatalf("%+v, %v", l, err)
+			t.Fatalf("loadLayout() = %+v, %v; want at least two blocks", l, err)
 		}
 		rd, before := reader{t: tier, r: &replica{Partition: new(partition.Partition)}}, store.BytesRead()
 		rd.claim, _ = newStreams(1<<20).begin(streamKey{replica: rd.r}, 0, window)

@@ -18,7 +18,7 @@ func TestCopyOfADivergedReplicaIsRefused(t *testing.T) {
 			entries = append(entries, v...)
 		}
 		if err := checkEpochs(entries, localEpoch); (err == nil) != (name == "same") {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: checkEpochs() = %v; want success: %t", name, err, name == "same")
 		}
 	}
 }
