@@ -120,7 +120,8 @@ func TestOnlySuperUsersPassBeforeTheLoad(t *testing.T) {
 	for name, want := range map[string]Decision{"root": AllowedSuperUser, "Root": DeniedNotLoaded} {
 		q := Request{Principal: principal.User(name), Operation: Write, Resource: Topic}
 		if got := p.Decide(nil, &q); got.String() != want.String() || p.AllowsAny(nil, q) != want.Allowed() {
-			t.Errorf("%s: %v", name, got)
+			t.Errorf("%s: Decide() = %v, AllowsAny() = %t; want %v, %t",
+				name, got, p.AllowsAny(nil, q), want, want.Allowed())
 		}
 	}
 }
@@ -142,12 +143,12 @@ func TestHosts(t *testing.T) {
 		{"localhost", "127.0.0.1", false},
 	} {
 		if parseHostPattern(c.host).contains(netip.MustParseAddr(c.client)) != c.want {
-			t.Errorf("%+v", c)
+			t.Errorf("the pattern %q contains %s: %t; want %t", c.host, c.client, !c.want, c.want)
 		}
 	}
 	for host, valid := range map[string]bool{"::/0": true, "10.0.0.0/33": false, "::ffff:10.0.0.0/104": false} {
 		if err := CheckCIDR(host); err == nil != valid {
-			t.Errorf("%s: %v", host, err)
+			t.Errorf("CheckCIDR(%q) = %v; want it valid: %t", host, err, valid)
 		}
 	}
 }

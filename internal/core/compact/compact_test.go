@@ -157,7 +157,7 @@ func TestPlan(t *testing.T) {
 		}
 		got := Plan(&c.state, &cfg, 1000)
 		if diff := cmp.Diff(c.want, got); diff != "" {
-			t.Errorf("%s: %s", name, diff)
+			t.Errorf("%s: Plan() differs (-want +got):\n%s", name, diff)
 		}
 		if got.Due(&cfg) != c.due {
 			t.Errorf("%s: due %t", name, got.Due(&cfg))
@@ -327,7 +327,7 @@ func (b *testLog) describe() (lines []string) {
 func (b *testLog) want(what string, lines ...string) {
 	b.t.Helper()
 	if diff := cmp.Diff(lines, b.describe()); diff != "" {
-		b.t.Errorf("%s:\n%s", what, diff)
+		b.t.Errorf("%s: the log differs (-want +got):\n%s", what, diff)
 	}
 }
 

@@ -223,7 +223,7 @@ func TestLimitsFromRecords(t *testing.T) {
 		t.Errorf("IsEmpty() = %t after all removals, and %t before them", none.IsEmpty(), l.IsEmpty())
 	}
 	if limit, account, ok := l.Find(Produce, "u", "c"); !ok || limit != 7 || account != (Account{User: "u"}) {
-		t.Errorf("%v %v %t", limit, account, ok)
+		t.Errorf("Find(Produce, u, c) = %v, %+v, %t; want 7, the account of user u, true", limit, account, ok)
 	}
 	for ip, want := range map[string]float64{"10.0.0.1": 5, "10.0.0.2": 3} {
 		if limit, ok := l.ConnectionRate(ip); !ok || limit != want {

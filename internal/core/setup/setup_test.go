@@ -177,7 +177,8 @@ func FuzzParseNodes(f *testing.F) {
 		n := c.Nodes[0]
 		values, err := textfile.Properties([]byte(c.Settings(n).String()))
 		if err != nil || values["broker.rack"] != n.Rack || strings.ContainsAny(n.Host, `/\ `) {
-			t.Errorf("%v: %v", n, err)
+			t.Errorf("the settings of %+v have the rack %q, %v; want the node's rack, nil, and no slash, backslash or space in the host",
+				n, values["broker.rack"], err)
 		}
 	})
 }

@@ -74,7 +74,7 @@ func TestCoordinatorRecordsMatchApache(t *testing.T) {
 			s.Step(at, 1, in)
 			e := s.Drain()
 			if len(e.Append) != 1 || e.Replies[0].Out.Code != kerr.None {
-				t.Fatalf("%+v: %+v", in, e)
+				t.Fatalf("Step(%+v) caused %+v; want one append and a reply without an error", in, e)
 			}
 			got := e.Append[0]
 			if string(got.Key) != string(r.Key) || string(got.Value) != string(r.Value) {

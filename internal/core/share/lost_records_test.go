@@ -55,6 +55,7 @@ func TestTagThatAnEarlierReleaseCopiedProvesNothing(t *testing.T) {
 	binary.BigEndian.PutUint32(value[2:], 2)
 	state, err := record.DecodeShareState(record.KindShareSnapshot, value)
 	if err != nil || state.SnapshotEpoch != 2 || state.WithinLeaderEpoch {
-		t.Errorf("%+v, %v", state, err)
+		t.Errorf("DecodeShareState() = %+v, %v; want SnapshotEpoch 2 and WithinLeaderEpoch false, nil",
+			state, err)
 	}
 }

@@ -92,7 +92,7 @@ func TestAnOrphanedTaskGoesWhereItsStateIs(t *testing.T) {
 	} {
 		members := []Member{{Process: "a"}, {Process: "b", Offsets: map[Task]int64{task: 8}}, third}
 		if got := l.Assign(members, 0); !got[2].Has(TaskWithRole{Active, task}) {
-			t.Errorf("%s: %v", name, got)
+			t.Errorf("%s: Assign() = %v; want %v active on the third member", name, got, task)
 		}
 	}
 }

@@ -79,7 +79,7 @@ func TestLayout(t *testing.T) {
 		"a long id":              {subtopologies{{ID: strings.Repeat("x", 256)}}, nil, "longer than 255 bytes"},
 	} {
 		if got := summary(layoutOf(k.topology, k.existing)); !strings.Contains(got, k.want) {
-			t.Errorf("%s: %s", name, got)
+			t.Errorf("%s: the layout is %q; want %q in it", name, got, k.want)
 		}
 	}
 }

@@ -113,6 +113,6 @@ func TestClashingIDStaysWithTheFirstSchema(t *testing.T) {
 	}
 	_, records, err := replayCompacted(log).PlanDeleteVersion("first", 1, false)
 	if v := first(replayCompacted(append(log, records...)).WithID(1, "")); err != nil || v.Text != "first" {
-		t.Errorf("%+v, %v", v, err)
+		t.Errorf(`WithID(1) = %+v after PlanDeleteVersion() = %v; want the schema "first" and nil`, v, err)
 	}
 }

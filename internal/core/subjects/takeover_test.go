@@ -69,7 +69,7 @@ func TestNullAndFalseInAConfig(t *testing.T) {
 		}
 		records, err := s.PlanConfig("", request)
 		if err != nil || string(records[0].Value) != want {
-			t.Errorf("%s: %s, %v", body, records, err)
+			t.Errorf("PlanConfig(%s) = %s, %v; want the value %s, nil", body, records, err, want)
 		}
 	}
 }
@@ -85,7 +85,7 @@ func TestLookupFindsMergedAndRespelledMetadata(t *testing.T) {
 	} {
 		r := Request{Subject: "a", Body: schemalog.Body{Text: "text", Metadata: []byte(metadata)}}
 		if v, err := s.Lookup(anyText{}, r, false); (v != nil) != want {
-			t.Errorf("%s: %v, %v", metadata, v, err)
+			t.Errorf("Lookup(%s) = %v, %v; want it found: %t", metadata, v, err, want)
 		}
 	}
 }

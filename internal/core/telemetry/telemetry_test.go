@@ -39,7 +39,7 @@ func TestMatches(t *testing.T) {
 	} {
 		s := NewSubscription("s", map[string]string{"match": c.match})
 		if got := s.Matches(&java); got != c.want {
-			t.Errorf("%q: %v", c.match, got)
+			t.Errorf("match %q: Matches() = %t; want %t", c.match, got, c.want)
 		}
 	}
 }
@@ -51,7 +51,7 @@ func TestPlanMergesSubscriptions(t *testing.T) {
 	empty := NewSubscription("d", map[string]string{"interval.ms": "100"})
 	p := set(1, a, b, other, empty).Plan(&java)
 	if !slices.Equal(p.Metrics, []string{"a.", "b.x"}) || p.Interval != time.Second {
-		t.Errorf("%+v", p)
+		t.Errorf("Plan() = %+v; want the metrics [a. b.x] every second", p)
 	}
 	if q := set(2, a).Plan(&java); q.ID == p.ID || q.Interval != time.Minute {
 		t.Errorf("%+v after %+v", q, p)

@@ -61,7 +61,7 @@ func TestHierarchicalQuorum(t *testing.T) {
 	}}
 	for set, want := range map[string]bool{"16": true, "456": true, "234678": false, "1234": false, "": false} {
 		if got := m.IsQuorum(members(set).IsVoter); got != want {
-			t.Errorf("%q: %v", set, got)
+			t.Errorf("IsQuorum(%q) = %t; want %t", set, got, want)
 		}
 	}
 }

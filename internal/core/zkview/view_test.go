@@ -208,7 +208,7 @@ func TestMalformedSettings_FailSafely(t *testing.T) {
 	v := newView()
 	for _, at := range []string{"/kafka-acl/Topic/t", "/config/topics/t", "/config/brokers/1", znode.TokenPath("x")} {
 		if err := store(v, at, []byte("{")); err == nil || !strings.Contains(err.Error(), at) {
-			t.Errorf("%s: %v", at, err)
+			t.Errorf("store(%s) = %v; want an error that names the path", at, err)
 		}
 	}
 	img := v.Image()

@@ -82,7 +82,9 @@ func TestSchemes(t *testing.T) {
 	} {
 		id := jute.ID{Scheme: c.scheme, ID: c.id}
 		if all.Valid(id) != c.all || none.Valid(id) != c.none || all.ExpandsAuth(c.scheme) != c.expands || none.ExpandsAuth(c.scheme) {
-			t.Errorf("%+v: %v %v %v", id, all.Valid(id), none.Valid(id), all.ExpandsAuth(c.scheme))
+			t.Errorf("%+v: valid with all schemes and with none: %t, %t; want %t, %t; ExpandsAuth() = %t, %t; want %t, false",
+				id, all.Valid(id), none.Valid(id), c.all, c.none, all.ExpandsAuth(c.scheme),
+				none.ExpandsAuth(c.scheme), c.expands)
 		}
 		if c.all && (!all.Matches(id, id) || all.Matches(id, jute.ID{Scheme: c.scheme, ID: "9"}) || none.Matches(id, id) != c.none) {
 			t.Errorf("%+v doesn't match itself, or matches another", id)
@@ -114,7 +116,7 @@ func TestPermits(t *testing.T) {
 	} {
 		v := New(Config{SkipACL: c.skip}).View()
 		if got := v.Permits(c.acl, c.perms, c.ids); got != c.want {
-			t.Errorf("%+v: %v", c, got)
+			t.Errorf("%+v: Permits() = %t; want %t", c, got, c.want)
 		}
 		if got := v.PermitsByIdentity(c.acl, c.perms, c.ids); got != (c.want && !v.Permits(c.acl, c.perms, nil)) {
 			t.Errorf("%+v: granted by name: %v", c, got)
@@ -144,7 +146,7 @@ func TestFixupACL(t *testing.T) {
 		{[]jute.ACL{{Perms: 1, ID: id("what", "ever")}}, nil, ids},
 	} {
 		if diff := cmp.Diff(c.want, g.fixup(c.acl, c.ids)); diff != "" {
-			t.Errorf("%v: %s", c.acl, diff)
+			t.Errorf("fixup(%v) differs (-want +got):\n%s", c.acl, diff)
 		}
 	}
 }

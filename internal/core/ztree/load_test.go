@@ -38,7 +38,7 @@ func TestLoad_RefusesInvalidTrees(t *testing.T) {
 			_, err = l.Finish(1)
 		}
 		if err == nil || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%q: %v", c.paths, err)
+			t.Errorf("loading %q = %v; want an error with %q", c.paths, err, c.want)
 		}
 	}
 }
@@ -83,7 +83,8 @@ func TestLoad_CompletesOldAndFuzzySnapshots(t *testing.T) {
 	}
 	v := tree.View()
 	if n, ok := v.Lookup(configPath); !ok || len(n.ACL()) != 1 || n.ACL()[0].Perms != jute.PermRead {
-		t.Errorf("%s: %v", configPath, ok)
+		t.Errorf("Lookup(%s) found it: %t; want a znode whose ACL is one entry that permits only reading",
+			configPath, ok)
 	}
 	if n, _ := v.Lookup("/zookeeper/quota/a/zookeeper_stats"); string(n.Data()) != "count=2,bytes=5" {
 		t.Errorf("the recounted usage is %q", n.Data())
@@ -91,7 +92,7 @@ func TestLoad_CompletesOldAndFuzzySnapshots(t *testing.T) {
 	ids := []jute.ID{{Scheme: "digest", ID: "u:p"}}
 	for path, want := range map[string]jute.Code{"/lost": jute.NoAuth, "/null": jute.OK, "/a/b": jute.OK, "/x": jute.NoNode} {
 		if _, code := v.Read(path, ids); code != want {
-			t.Errorf("%s: %v", path, code)
+			t.Errorf("Read(%s) = %v; want %v", path, code, want)
 		}
 	}
 	if _, _, code := v.ReadACL("/lost", ids); code != jute.NoAuth {
@@ -164,7 +165,7 @@ func TestReplayOverFuzzySnapshot(t *testing.T) {
 		{"create with an invalid TTL", jute.OpCreateTTL, &jute.CreateTTLTxn{Path: "/plain", TTL: -5}, jute.OK},
 	} {
 		if r := apply(tree.Zxid()+1, c.op, c.body); r.Code != c.want {
-			t.Errorf("%s: %v", c.name, r.Code)
+			t.Errorf("%s: Apply() = %v; want %v", c.name, r.Code, c.want)
 		}
 	}
 	v := tree.View()
@@ -203,7 +204,7 @@ func TestDeletedLongNamesAreFreed(t *testing.T) {
 	apply := func(op jute.OpCode, body jute.Record) {
 		zxid++
 		if r := tree.Apply(&jute.Txn{Header: jute.TxnHeader{Zxid: zxid, Type: op}, Body: body}); r.Code != jute.OK {
-			t.Fatalf("%v: %v", op, r.Code)
+			t.Fatalf("Apply(%v) = %v; want OK", op, r.Code)
 		}
 		tree.View() // This makes the next change copy the nodes on its path.
 	}

@@ -74,7 +74,8 @@ func TestPlan_RefusesInvalidRequests(t *testing.T) {
 			got = r.Multi[0].Err
 		}
 		if got != c.want || m.tree.Digest() != before || m.tree.Zxid() != m.zxid || m.planner.OutstandingCount() != 0 {
-			t.Errorf("%s: %v", c.name, got)
+			t.Errorf("%s: Apply() = %v; want %v, the same digest, the next zxid and nothing outstanding",
+				c.name, got, c.want)
 		}
 		if moved := c.want == jute.SessionMoved; r.SessionMoved() != moved {
 			t.Errorf("%s: moved %v", c.name, r.SessionMoved())
@@ -91,7 +92,7 @@ func TestSessionMovedInMulti(t *testing.T) {
 	ops := []jute.Op{{Type: jute.OpDelete, Body: &jute.PathVersion{Path: "/a"}}}
 	r := m.tree.Apply(m.planner.Plan(&Request{Session: 1, Owner: 8, Op: jute.OpMulti, Body: &jute.MultiRequest{Ops: ops}}, 9, 9))
 	if r.Code != jute.OK || !r.SessionMoved() {
-		t.Errorf("%+v", r)
+		t.Errorf("Apply(multi) = %+v; want OK and SessionMoved()", r)
 	}
 }
 
@@ -101,7 +102,8 @@ func TestFailAndReset(t *testing.T) {
 	txn := m.planner.Plan(&Request{Session: 1, Cxid: 5, Op: jute.OpError, Body: &jute.ErrorTxn{Err: jute.MarshallingError}}, 3, 30)
 	want := jute.TxnHeader{ClientID: 1, Cxid: 5, Zxid: 3, Time: 30, Type: jute.OpError}
 	if r := m.tree.Apply(txn); txn.Header != want || r.Code != jute.MarshallingError || m.tree.Zxid() != 3 {
-		t.Errorf("%+v", txn)
+		t.Errorf("Plan() = %+v, which gave %v at zxid %v; want the header %+v, MarshallingError and zxid 0x3",
+			txn, r.Code, m.tree.Zxid(), want)
 	}
 	m.planner.Plan(&Request{Session: 1, Owner: 1, Op: jute.OpCreate, Body: createOpen("/a")}, 4, 4)
 	m.planner.Plan(&Request{Session: 1, Owner: 1, Op: jute.OpCreate, Body: createOpen("/a/b")}, 5, 5)
@@ -131,7 +133,8 @@ func TestConfigZnode(t *testing.T) {
 	tree.SetZxid(0x200000000)
 	n, _ := tree.View().Lookup(configPath)
 	if s := n.Stat(); string(n.Data()) != "server.1=x" || s.Version != -1 || s.Mzxid != 0x100000003 || tree.View().Zxid() != 0x200000000 {
-		t.Errorf("%+v", s)
+		t.Errorf(`the config znode has %q and %+v at zxid %v; want "server.1=x", version -1 and mzxid 0x100000003 at 0x200000000`,
+			n.Data(), s, tree.View().Zxid())
 	}
 	if n, _ := old.Lookup(configPath); n.DataLen() != 0 || old.Digest() != tree.Digest() {
 		t.Error("SetConfig changed an earlier view or the digest")
@@ -143,13 +146,13 @@ func TestConfigZnode(t *testing.T) {
 	var reply jute.GetDataResponse
 	reply.Decode(jute.NewDecoder(r.AppendResponse(nil), 0))
 	if string(reply.Data) != "server.2=y" || reply.Stat.Version != -1 || reply.Stat.Mzxid != 0x200000001 {
-		t.Errorf("%+v", reply)
+		t.Errorf(`the reply to reconfig is %+v; want "server.2=y", version -1 and mzxid 0x200000001`, reply)
 	}
 	p := NewPlanner(tree.View(), NewSessions(1, 0, 10))
 	for owner, want := range map[Owner]jute.Code{1: jute.SessionExpired, 0: jute.Unimplemented} {
 		txn := p.Plan(&Request{Owner: owner, Op: jute.OpReconfig, Body: &jute.ReconfigRequest{}}, 0x200000002, 1)
 		if e, ok := txn.Body.(*jute.ErrorTxn); !ok || e.Err != want {
-			t.Errorf("%+v", txn.Body)
+			t.Errorf("owner %v: Plan(reconfig) = %+v; want the error %v", owner, txn.Body, want)
 		}
 	}
 	tree.Apply(&jute.Txn{Header: jute.TxnHeader{Zxid: 0x200000003, Type: jute.OpDelete}, Body: &jute.DeleteTxn{Path: configPath}})

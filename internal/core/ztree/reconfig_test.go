@@ -22,7 +22,8 @@ func TestReconfig(t *testing.T) {
 			Auth: []jute.ID{{Scheme: c.scheme}},
 		}, 1, 0))
 		if n, _ := tree.View().Lookup(configPath); r.Code != c.want || string(n.Data()) != c.config {
-			t.Errorf("%+v: %v, %q", c, r.Code, n.Data())
+			t.Errorf("%+v: reconfig = %v and leaves %q; want %v and %q",
+				c, r.Code, n.Data(), c.want, c.config)
 		}
 	}
 }

@@ -16,10 +16,10 @@ import (
 func TestSessionIDs(t *testing.T) {
 	s := NewSessions(1, 0x123456789a, 2000)
 	if a, b := s.NextID(), s.NextID(); a != 0x0112_3456_789a_0000 || b != a+1 {
-		t.Errorf("%x, %x", int64(a), int64(b))
+		t.Errorf("NextID() = %#x, then %#x; want 0x1123456789a0000, then one more", int64(a), int64(b))
 	}
 	if id := NewSessions(128, 0, 2000).NextID(); int64(id) != math.MinInt64+1 {
-		t.Errorf("%x", int64(id))
+		t.Errorf("NextID() of server 128 = %#x; want math.MinInt64+1", int64(id))
 	}
 }
 
@@ -58,7 +58,7 @@ func TestSessionLifecycle(t *testing.T) {
 	got := map[int64][]SessionID{}
 	s.VisitBuckets(func(at int64, ids []SessionID) { got[at] = ids })
 	if want := map[int64][]SessionID{1100: {1, 2}, 1310: {3}}; !cmp.Equal(got, want) {
-		t.Errorf("%v", got)
+		t.Errorf("VisitBuckets() gave %v; want %v", got, want)
 	}
 	if due := s.TakeDue(1099); due != nil {
 		t.Errorf("%v are due before their time", due)
@@ -98,7 +98,7 @@ func TestDeadSessions(t *testing.T) {
 	m.applyAll()
 	owners := maps.Collect(m.tree.View().EphemeralOwners())
 	if want := map[SessionID][]string{1: {"/one", "/uno"}, 2: {"/two"}}; !cmp.Equal(owners, want) {
-		t.Errorf("%v", owners)
+		t.Errorf("EphemeralOwners() = %v; want %v", owners, want)
 	}
 	for range m.tree.View().EphemeralOwners() {
 		break
@@ -118,6 +118,6 @@ func TestDeadSessions(t *testing.T) {
 		t.Errorf("%d ephemerals are left", v.EphemeralCount())
 	}
 	if timeout, ok := v.SessionTimeout(2); !ok || timeout != 100 {
-		t.Errorf("%d %v", timeout, ok)
+		t.Errorf("SessionTimeout(2) = %d, %t; want 100, true", timeout, ok)
 	}
 }

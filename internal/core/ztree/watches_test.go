@@ -173,7 +173,7 @@ func TestWatchOfRoot(t *testing.T) {
 	var got []WatcherID
 	for _, n := range w.Trigger(1, &r.Changes[0]) {
 		if n.Event.Path != "/" || n.Event.Type != jute.EventNodeChildrenChanged {
-			t.Errorf("%+v", n.Event)
+			t.Errorf("Trigger() gave %+v; want NodeChildrenChanged at /", n.Event)
 		}
 		got = append(got, n.Watchers...)
 	}
