@@ -85,7 +85,7 @@ func FuzzIndex(f *testing.F) {
 		entries, _ := DecodeIndex(somePack, index)
 		for _, e := range entries {
 			if e.From >= e.To || e.Position+e.Size > int64(len(index))+MaxPackBytes {
-				t.Fatalf("%+v", e)
+				t.Fatalf("DecodeIndex() accepted %+v; want From below To, and an end within the largest pack", e)
 			}
 		}
 	})

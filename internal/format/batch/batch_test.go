@@ -211,7 +211,8 @@ func TestCheckLogAppendTime(t *testing.T) {
 		t.Fatal(rej)
 	}
 	if checked.MaxTimestamp != 777 || !v.LogAppendTime() || v.MaxTimestamp() != 777 || Verify(v) != nil {
-		t.Fatalf("%+v %v", checked, Verify(v))
+		t.Fatalf("Check() = %+v, and Verify() = %v; want a valid batch with the log append time 777",
+			checked, Verify(v))
 	}
 }
 

@@ -46,7 +46,7 @@ func TestBadInput(t *testing.T) {
 	} {
 		r, err := DecodeRequest(c.op, NewDecoder(c.body, 0))
 		if (err == nil) != c.ok {
-			t.Errorf("%s: %v, %v", c.name, r, err)
+			t.Errorf("%s: DecodeRequest() = %v, %v; want success: %t", c.name, r, err, c.ok)
 		}
 		if err != nil && !errors.Is(err, ErrMalformed) {
 			t.Errorf("%s: %v is not ErrMalformed", c.name, err)
@@ -161,7 +161,7 @@ func TestOldTxns(t *testing.T) {
 	}
 	for _, b := range [][]byte{nil, make([]byte, 31), (&Txn{Header: TxnHeader{Type: 77}}).Append(nil)} {
 		if txn, err := DecodeTxn(b); !errors.Is(err, ErrMalformed) {
-			t.Errorf("%x: %+v, %v", b, txn, err)
+			t.Errorf("DecodeTxn(%x) = %+v, %v; want ErrMalformed", b, txn, err)
 		}
 	}
 }

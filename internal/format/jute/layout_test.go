@@ -24,7 +24,7 @@ func raw(t *testing.T, fields ...any) (b []byte) {
 		case string:
 			b = append(binary.BigEndian.AppendUint32(b, uint32(len(v))), v...)
 		default:
-			t.Fatalf("%T", f)
+			t.Fatalf("raw() got a field of type %T; want nil, int, int64, bool or string", f)
 		}
 	}
 	return b
@@ -80,7 +80,7 @@ func TestLayout_Requests(t *testing.T) {
 		d := NewDecoder(c.raw, 0)
 		got, err := DecodeRequest(c.op, d)
 		if diff := cmp.Diff(c.want, got); err != nil || diff != "" {
-			t.Errorf("%v: %v %s", c.op, err, diff)
+			t.Errorf("DecodeRequest(%v) = %v; want nil and no difference (-want +got):\n%s", c.op, err, diff)
 			continue
 		}
 		if got != nil && (!bytes.Equal(got.Append(nil), c.raw) || d.Offset() != len(c.raw) || len(d.Rest()) != 0) {
@@ -124,14 +124,15 @@ func TestLayout_Replies(t *testing.T) {
 		r := NewResponse(c.op)
 		if r == nil || c.want == nil {
 			if r != c.want {
-				t.Errorf("%v: %v", c.op, r)
+				t.Errorf("NewResponse(%v) = %v; want %v", c.op, r, c.want)
 			}
 			continue
 		}
 		d := NewDecoder(c.raw, 0)
 		r.Decode(d)
 		if diff := cmp.Diff(c.want, r); d.Err() != nil || diff != "" || d.Remaining() != 0 {
-			t.Errorf("%v: %v %s", c.op, d.Err(), diff)
+			t.Errorf("%v: Decode() = %v and leaves %d bytes; want nil, 0 and no difference (-want +got):\n%s",
+				c.op, d.Err(), d.Remaining(), diff)
 		}
 		if !bytes.Equal(r.Append(nil), c.raw) {
 			t.Errorf("%v: %x became %x", c.op, c.raw, r.Append(nil))
@@ -175,12 +176,13 @@ func TestLayout_Txns(t *testing.T) {
 		txn, err := DecodeTxn(c.raw)
 		if c.want == nil {
 			if err == nil {
-				t.Errorf("%s: %+v", c.name, txn)
+				t.Errorf("%s: DecodeTxn() = %+v, nil; want an error", c.name, txn)
 			}
 			continue
 		}
 		if diff := cmp.Diff(c.want, txn.Body); err != nil || diff != "" || !bytes.Equal(txn.Append(nil), c.raw) {
-			t.Errorf("%s: %v %s %x", c.name, err, diff, txn.Append(nil))
+			t.Errorf("%s: DecodeTxn() = %v, encoded again as %x; want nil, %x and no difference (-want +got):\n%s",
+				c.name, err, txn.Append(nil), c.raw, diff)
 		}
 	}
 	d := NewDecoder(nil, 10)

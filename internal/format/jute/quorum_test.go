@@ -37,12 +37,14 @@ func TestElection_Golden(t *testing.T) {
 	hello, err := ReadElectionHello(bytes.NewReader(m["hello"]))
 	if want := (ElectionHello{2, []string{"127.0.0.1:3882"}}); err != nil || !reflect.DeepEqual(hello, want) ||
 		!bytes.Equal(want.Append(nil), m["hello"]) {
-		t.Errorf("%+v, %v", hello, err)
+		t.Errorf("ReadElectionHello() = %+v, %v; want %+v, which encodes to the captured bytes",
+			hello, err, want)
 	}
 	n, err := ReadNotification(bytes.NewReader(m["vote"]))
 	if err != nil || n.State != Looking || n.Vote != (Vote{Leader: 2}) || n.Round != 1 ||
 		!strings.HasSuffix(n.Config, "\nversion=0") || !bytes.Equal(n.AppendFrame(nil), m["vote"]) {
-		t.Errorf("%+v, %v", n, err)
+		t.Errorf("ReadNotification() = %+v, %v; want a Looking vote for 2 in round 1 with version=0, which encodes to the captured bytes",
+			n, err)
 	}
 }
 

@@ -16,11 +16,12 @@ const (
 func TestMerge(t *testing.T) {
 	rules, err := MergeRuleSets([]byte(lowerRules), nil, []byte(upperRules))
 	if string(rules) != `{"domainRules":[{"name":"b"},{"name":"a"}],"enableAt":"ALL"}` {
-		t.Errorf("%s, %v", rules, err)
+		t.Errorf("MergeRuleSets() = %s, %v; want the domain rules b and a, and enableAt ALL", rules, err)
 	}
 	metadata, err := MergeMetadata([]byte(lowerMetadata), []byte(upperMetadata))
 	if string(metadata) != `{"sensitive":["x","y"],"tags":{"f":["C"],"g":["B"]}}` {
-		t.Errorf("%s, %v", metadata, err)
+		t.Errorf("MergeMetadata() = %s, %v; want sensitive [x y], and the tags f: [C] and g: [B]",
+			metadata, err)
 	}
 }
 

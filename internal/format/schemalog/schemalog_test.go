@@ -23,7 +23,7 @@ const stored = `{"subject":"a","version":2,"id":7,"schemaType":"JSON","reference
 func TestSchema_KeepsUnknownFields(t *testing.T) {
 	s, err := DecodeSchema([]byte(stored))
 	if err != nil || string(s.Record().Value) != stored {
-		t.Fatalf("%+v, %v", s, err)
+		t.Fatalf("DecodeSchema() = %+v, %v; want a schema that encodes to %s", s, err, stored)
 	}
 }
 
@@ -35,7 +35,8 @@ func TestEachField_AgreesWithPackageJSON(t *testing.T) {
 				_, schemaErr := DecodeSchema([]byte(text))
 				valid := json.Valid([]byte(text)) && text != "{}"
 				if (err == nil) != valid || schemaErr == nil && !valid {
-					t.Fatalf("%s: %v, %v", text, err, schemaErr)
+					t.Fatalf("%q: eachField() = %v, DecodeSchema() = %v; want eachField to succeed: %t, and DecodeSchema to fail if it does not",
+						text, err, schemaErr, valid)
 				}
 			}
 		}

@@ -50,7 +50,7 @@ func TestStream_Malformed(t *testing.T) {
 		append(bytes.Clone(c[:16]), 0x7f, 0xff, 0xff, 0xff, 1),
 	} {
 		if _, err := io.ReadAll(NewReader(bytes.NewReader(bad))); err == nil || errors.Is(err, io.EOF) {
-			t.Errorf("%x: %v", bad, err)
+			t.Errorf("reading %x = %v; want an error other than io.EOF", bad, err)
 		}
 	}
 }
