@@ -56,7 +56,7 @@ func checkInvalidOperations(t *testing.T, fsys vfs.FS, root string) {
 		t.Error(err)
 	}
 	if info, err := fsys.Stat(p("f")); err != nil || !info.ModTime().Equal(then) || info.Name() != "f" || info.IsDir() {
-		t.Errorf("%v %v", info, err)
+		t.Errorf("Stat(f) = %v, %v; want the file f, modified at %v", info, err, then)
 	}
 	f, err := fsys.OpenFile(p("f"), os.O_RDWR, 0)
 	if err != nil {
@@ -130,14 +130,14 @@ func TestWriteFile_Fails(t *testing.T) {
 		}
 		f.Fail(op, "", 1, vfstest.Fault{Err: syscall.EIO})
 		if err := vfs.WriteFile(f, "/f", []byte("new")); !errors.Is(err, syscall.EIO) {
-			t.Errorf("%s: %v", op, err)
+			t.Errorf("a failing %s: WriteFile() = %v; want EIO", op, err)
 		}
 		want := "old"
 		if op == vfstest.OpSyncDir {
 			want = "new"
 		}
 		if b, err := vfs.ReadFile(f, "/f"); err != nil || string(b) != want {
-			t.Errorf("%s: %q %v", op, b, err)
+			t.Errorf("after a failing %s: ReadFile() = %q, %v; want %q, nil", op, b, err, want)
 		}
 	}
 }

@@ -52,7 +52,7 @@ func checkOperations(t *testing.T, fsys vfs.FS, root string) {
 	}
 	ok(f.Close())
 	if b, err := vfs.ReadFile(fsys, p("a/b/f")); err != nil || !bytes.Equal(b, []byte("hi\x00\x00x\x00")) {
-		t.Fatalf("%q %v", b, err)
+		t.Fatalf("ReadFile() = %q, %v; want %q, nil", b, err, "hi\x00\x00x\x00")
 	}
 	ok(fsys.Chmod(p("a/b/f"), 0o444))
 	ok(fsys.Rename(p("a/b"), p("a/c")))

@@ -160,15 +160,16 @@ func TestDamage(t *testing.T) {
 			rec, err := s.Recover(&got)
 			if c.treeAfter == 0 {
 				if !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), fmt.Sprintf("%s: offset %d:", path, offset)) {
-					t.Fatalf("%v", err)
+					t.Fatalf("Recover() = %v; want ErrCorrupt at offset %d of %s", err, offset, path)
 				}
 				return
 			}
 			if err != nil || rec.LastZxid != c.treeAfter || got != treeAfter(c.treeAfter) {
-				t.Fatalf("%+v %v", rec, err)
+				t.Fatalf("Recover() = %+v, %v; want the last zxid %v and its tree", rec, err, c.treeAfter)
 			}
 			if c.namedRecord != 0 && (len(rec.Warnings) != 1 || !strings.Contains(rec.Warnings[0], fmt.Sprintf("%s: offset %d:", path, offset))) {
-				t.Errorf("%q", rec.Warnings)
+				t.Errorf("Recover() warns %q; want one warning for offset %d of %s",
+					rec.Warnings, offset, path)
 			}
 			if err := errors.Join(s.Append(testTxn(c.treeAfter+1, 5)), s.Sync(), s.Close()); err != nil {
 				t.Fatal(err)
@@ -199,7 +200,8 @@ func TestDamage_LaterEpoch(t *testing.T) {
 	s := openStore(t, mem)
 	rec, err := s.Recover(k)
 	if err != nil || rec.LastZxid != 0x100000001 || len(k.txns) != 10 || len(rec.Warnings) != 1 {
-		t.Errorf("%+v %d %v", rec, len(k.txns), err)
+		t.Errorf("Recover() = %+v, %v with %d transactions; want the last zxid 0x100000001, one warning and 10 transactions",
+			rec, err, len(k.txns))
 	}
 }
 
@@ -238,10 +240,12 @@ func TestDamage_LargeRecords(t *testing.T) {
 		switch {
 		case c.treeAfter == 0:
 			if !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), fmt.Sprintf("log.1: offset %d:", starts[1])) {
-				t.Errorf("%s: %+v %v", c.name, rec, err)
+				t.Errorf("%s: Recover() = %+v, %v; want ErrCorrupt at offset %d of log.1",
+					c.name, rec, err, starts[1])
 			}
 		case err != nil || rec.LastZxid != c.treeAfter || got != treeAfter(c.treeAfter):
-			t.Errorf("%s: %+v %v", c.name, rec, err)
+			t.Errorf("%s: Recover() = %+v, %v; want the last zxid %v and its tree",
+				c.name, rec, err, c.treeAfter)
 		}
 	}
 }
@@ -274,7 +278,7 @@ func TestDamage_SnapshotFields(t *testing.T) {
 	} {
 		_, err := ReadSnapshot(bytes.NewReader(b), &recorder{})
 		if !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "offset ") {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: ReadSnapshot() = %v; want ErrCorrupt with an offset", name, err)
 		}
 	}
 	var intact bytes.Buffer
@@ -403,7 +407,8 @@ func TestDamage_IOErrorIsNotCorruption(t *testing.T) {
 				_, err = s.Recover(new(fakeTree))
 			}
 			if err != nil && (!errors.Is(err, syscall.EIO) || errors.Is(err, ErrCorrupt)) {
-				t.Errorf("%s %d: %v", op, nth, err)
+				t.Errorf("a failing %s after %d good ones: starting = %v; want nil, or EIO that is not ErrCorrupt",
+					op, nth, err)
 			}
 			var got fakeTree
 			if rec, err := openStore(t, fsys.AfterKill()).Recover(&got); err != nil || rec.LastZxid != 30 || got != treeAfter(30) || len(rec.Warnings) > 0 {

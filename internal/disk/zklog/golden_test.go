@@ -146,13 +146,15 @@ func TestGolden_SnapshotsAreWrittenAsTheyWereRead(t *testing.T) {
 				t.Errorf("written again: %d bytes, read: %d", out.Len(), len(want))
 			}
 			if info.Digest == nil || info.LastZxid == nil || *info.LastZxid != info.Zxid {
-				t.Fatalf("%+v %+v %v", info, info.Digest, *info.LastZxid)
+				t.Fatalf("ReadSnapshotFile() = %+v with the digest %+v and the last zxid %v; want a digest and the last zxid %v",
+					info, info.Digest, info.LastZxid, info.Zxid)
 			}
 			if got := k.digest(); got != info.Digest.Value && info.Digest.Zxid > 0 {
 				t.Errorf("the tree's digest is %d, the snapshot says %d", got, info.Digest.Value)
 			}
 			if info.Nodes != len(k.nodes) || info.Sessions != len(k.sessions) {
-				t.Errorf("%+v", info)
+				t.Errorf("ReadSnapshotFile() = %+v; want %d nodes and %d sessions",
+					info, len(k.nodes), len(k.sessions))
 			}
 		})
 	}
@@ -206,7 +208,8 @@ func TestGolden_RecoversWithAnyOfTheSnapshots(t *testing.T) {
 				t.Fatal(err)
 			}
 			if rec.LastZxid != 0x29 || rec.ReplayedTxns != c.txns || rec.SnapshotInfo.Zxid != c.from || rec.Empty || len(rec.Warnings) > 0 {
-				t.Errorf("%+v %+v", rec, rec.SnapshotInfo)
+				t.Errorf("Recover() = %+v from %+v; want the last zxid 0x29, %d transactions after the snapshot %v, and no warnings",
+					rec, rec.SnapshotInfo, c.txns, c.from)
 			}
 			if err := s.Close(); err != nil {
 				t.Error(err)

@@ -84,7 +84,8 @@ func TestInspect(t *testing.T) {
 		o := Options{FS: threeEpochs(t), DataDir: "/d"}
 		must(t, c.change(o.FS, &o))
 		if _, err := Inspect(o); (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Inspect() = %v; want an error with %q, or nil if that is empty",
+				name, err, c.refusal)
 		}
 	}
 }
@@ -137,7 +138,7 @@ func TestInspect_LinksAndHoles(t *testing.T) {
 	must(t, os.MkdirAll(root+"/data/version-2", 0o755), os.Symlink(o.DataDir, o.LogDir),
 		os.Symlink(log, root+"/data/version-2/log.1"), os.Truncate(log, 8<<20))
 	if found, err := Inspect(o); err != nil || found.LastZxid != 5 || len(found.Warnings) > 0 {
-		t.Errorf("%+v, %v", found, err)
+		t.Errorf("Inspect() = %+v, %v; want the last zxid 0x5 and no warnings", found, err)
 	}
 	f, err := os.OpenFile(log, os.O_WRONLY, 0)
 	must(t, err)

@@ -39,7 +39,7 @@ func TestRecoveredStateSurvivesPowerLoss(t *testing.T) {
 			faults.HaltAfter(n)
 			err := change(s)
 			if finished = err == nil; !finished && !errors.Is(err, vfstest.ErrHalted) {
-				t.Fatalf("%s: %v", name, err)
+				t.Fatalf("%s, halted after %d operations: %v; want nil or ErrHalted", name, n, err)
 			}
 			_ = s.Close() // On a halted disk, this only releases the lock.
 

@@ -45,7 +45,8 @@ func TestScan_ReportsRecordsWithWrongChecksums(t *testing.T) {
 	}
 	intact, err := scanAll(path)
 	if err != nil || len(intact) != 5 || intact[0].Offset != fileHeaderSize || intact[4].Zxid != 5 || intact[4].End() != int64(len(b)-100) {
-		t.Fatalf("%+v %v", intact, err)
+		t.Fatalf("scanAll() = %+v, %v; want 5 records from offset %d to %d, the last with zxid 0x5",
+			intact, err, fileHeaderSize, len(b)-100)
 	}
 	b[intact[2].Offset+recordHeaderSize+txnHeaderSize] ^= 1
 	if err := os.WriteFile(path, b, 0o600); err != nil {
@@ -66,7 +67,8 @@ func TestScan_ReportsRecordsWithWrongChecksums(t *testing.T) {
 	}
 	fixed, err := scanAll(to)
 	if err != nil || len(fixed) != 5 || !fixed[2].ChecksumMatches || !bytes.Equal(fixed[2].Data, got[2].Data) {
-		t.Errorf("%+v %v", fixed, err)
+		t.Errorf("scanAll() after Rewrite() = %+v, %v; want 5 records, the third with the same data and a matching checksum",
+			fixed, err)
 	}
 	if info, err := os.Stat(to); err != nil || info.Size() != fixed[4].End() {
 		t.Errorf("the rewritten file has %v bytes, more than its records", info.Size())
@@ -225,7 +227,8 @@ func TestSnapshotsAndSizes(t *testing.T) {
 		t.Errorf("%d of %d, %d of %d: %v", snapshots, sum, logs, want, err)
 	}
 	if s.snapDir != "/d/version-2" || s.logDir != "/l/version-2" || s.LastLoggedZxid() != 3 {
-		t.Errorf("%s, %s, %v", s.snapDir, s.logDir, s.LastLoggedZxid())
+		t.Errorf("snapshots in %s, logs in %s, LastLoggedZxid() = %v; want /d/version-2, /l/version-2, 0x3",
+			s.snapDir, s.logDir, s.LastLoggedZxid())
 	}
 	if n := s.FileSize(); n != fileHeaderSize+3*recordSize(testTxn(1, 5)) {
 		t.Errorf("%d bytes of records", n)

@@ -34,7 +34,7 @@ func TestNoSync(t *testing.T) {
 		t.Fatal(err)
 	}
 	if rec, err := s.Recover(&got); err != nil || rec.LastZxid != 2 || got != treeAfter(2) {
-		t.Errorf("%+v %v", rec, err)
+		t.Errorf("Recover() = %+v, %v; want the last zxid 0x2 and its tree", rec, err)
 	}
 }
 
@@ -59,7 +59,7 @@ func TestSnapshotCompression(t *testing.T) {
 		k := &recorder{}
 		rec, err := s.Recover(k)
 		if err != nil || rec.SnapshotPath != paths[1] || rec.SnapshotInfo.Nodes != 402 || !slices.Equal(k.paths, largePaths()) {
-			t.Fatalf("%s: %+v %v", method, rec, err)
+			t.Fatalf("%s: Recover() = %+v, %v; want all 402 nodes of the second snapshot", method, rec, err)
 		}
 		intact, err := vfs.ReadFile(fsys, paths[1])
 		if err != nil {

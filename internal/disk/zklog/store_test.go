@@ -49,7 +49,7 @@ func TestOpen_RefusesInvalidSetup(t *testing.T) {
 			continue
 		}
 		if err == nil || !strings.Contains(err.Error(), c.treeAfter) {
-			t.Errorf("%+v: %v", c, err)
+			t.Errorf("%+v: Open() = %v; want an error with %q, or nil if that is empty", c, err, c.treeAfter)
 		}
 	}
 }
@@ -67,7 +67,7 @@ func TestTakeInitialize(t *testing.T) {
 	write("initialize", "")
 	for _, want := range []bool{true, false} {
 		if ok, err := s.ConsumeInitializeFile(); ok != want || err != nil {
-			t.Errorf("%v %v", ok, err)
+			t.Errorf("ConsumeInitializeFile() = %t, %v; want %t, nil", ok, err, want)
 		}
 	}
 }
@@ -108,11 +108,11 @@ func TestStore_StaysFailedAfterDiskError(t *testing.T) {
 			err = s.Sync()
 		}
 		if !errors.Is(err, c.err) {
-			t.Errorf("%+v: %v", c, err)
+			t.Errorf("%+v: the write returned %v; want %v", c, err, c.err)
 		}
 		for what, err := range map[string]error{"append": s.Append(testTxn(3, 5)), "sync": s.Sync(), "roll": s.Roll(), "truncate": s.TruncateTo(1)} {
 			if !errors.Is(err, ErrFailed) || !errors.Is(err, c.err) {
-				t.Errorf("%+v, %s: %v", c, what, err)
+				t.Errorf("%+v: a later %s = %v; want ErrFailed and %v", c, what, err, c.err)
 			}
 		}
 		_ = s.Close()
@@ -188,7 +188,8 @@ func TestNoSync_PowerCut(t *testing.T) {
 		t.Fatal(err)
 	}
 	if rec, err := s.Recover(&got); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "valid records follow") {
-		t.Errorf("%+v %+v: %v", rec, got, err)
+		t.Errorf(`Recover() = %+v, %v with the tree %+v; want ErrCorrupt with "valid records follow"`,
+			rec, err, got)
 	}
 }
 

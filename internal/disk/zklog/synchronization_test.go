@@ -55,7 +55,8 @@ func TestLoadEpochs(t *testing.T) {
 		}
 		got, err := s.LoadEpochs()
 		if got != c.treeAfter || (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
-			t.Errorf("%s: %+v, %v", name, got, err)
+			t.Errorf("%s: LoadEpochs() = %+v, %v; want %+v and an error with %q, or nil if that is empty",
+				name, got, err, c.treeAfter, c.refusal)
 		}
 		if stored, _ := openStore(t, fsys.AfterPowerLoss(0)).readEpochs(); err == nil && stored != got {
 			t.Errorf("%s: %+v after a power cut", name, stored)
@@ -100,7 +101,8 @@ func TestReadDiff(t *testing.T) {
 			got = append(got, EntryZxid(e.Data))
 		}
 		if c.treeAfter == nil && !errors.Is(err, ErrNotFound) || c.treeAfter != nil && !slices.Equal(got, c.treeAfter) {
-			t.Errorf("%s: %v, %v", name, got, err)
+			t.Errorf("%s: ReadDiff() = %v, %v; want %v, or ErrNotFound if that is empty",
+				name, got, err, c.treeAfter)
 		}
 	}
 }
@@ -201,7 +203,8 @@ func TestAppend_SurvivesALackOfDescriptors(t *testing.T) {
 		must(t, s.Append(testTxn(32, 5)), s.Sync())
 		var got fakeTree
 		if _, err := recoverAndAppend(disk.AfterPowerLoss(0), &got); err != nil || got != treeAfter(32) {
-			t.Errorf("%s: %+v, %v", op, got, err)
+			t.Errorf("a failing %s: recovered %+v, %v; want the tree after 32 transactions, nil",
+				op, got, err)
 		}
 	}
 }

@@ -108,7 +108,7 @@ func restore(t *testing.T, dir string, without []string) (*treeRestorer, *zklog.
 		t.Fatal(err)
 	}
 	if len(rec.Warnings) > 0 {
-		t.Errorf("%q", rec.Warnings)
+		t.Errorf("Recover() warns %q; want no warnings", rec.Warnings)
 	}
 	return r, rec
 }
@@ -138,7 +138,8 @@ func TestGoldenVersions(t *testing.T) {
 					t.Errorf("restored from %s", rec.SnapshotPath)
 				}
 				if rec.LastZxid != c.last || r.tree.Zxid() != c.last {
-					t.Errorf("%+v", rec)
+					t.Errorf("Recover() = %+v with the tree at %v; want both at zxid %v",
+						rec, r.tree.Zxid(), c.last)
 				}
 				if i == len(c.snapshots) && r.digests != c.digests {
 					t.Errorf("%d digests", r.digests)
@@ -164,7 +165,7 @@ func checkVersionsTree(t *testing.T, v *ztree.View, hasContainersAndTTL bool) {
 		"/multi": "m", "/seq/n-0000000005": "", "/multi/s-0000000000": "",
 	} {
 		if n, ok := v.Lookup(path); !ok || string(n.Data()) != want {
-			t.Errorf("%s: %v", path, ok)
+			t.Errorf("Lookup(%s) found it: %t; want a znode with the data %q", path, ok, want)
 		}
 	}
 	for _, path := range []string{"/null", "/gone", "/never", "/theirs", "/seq/n-0000000001", "/seq/x-0000000004"} {
