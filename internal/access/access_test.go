@@ -26,7 +26,8 @@ func TestContents(t *testing.T) {
 	} {
 		r := &http.Request{RemoteAddr: c.client, Host: c.host, Header: http.Header{c.header: {"x"}}}
 		if Loopback.Includes(r) != c.local || !Everybody.Includes(r) || Nobody.Includes(r) {
-			t.Errorf("%+v", c)
+			t.Errorf("%+v: Loopback, Everybody and Nobody include it: %t, %t, %t; want %t, true, false",
+				c, Loopback.Includes(r), Everybody.Includes(r), Nobody.Includes(r), c.local)
 		}
 	}
 }
@@ -61,7 +62,8 @@ func TestIdentify(t *testing.T) {
 		}
 		user, refusal := c.gate.Identify(r)
 		if (user != nil) != (c.refusal == 0) || user == nil && refusal.Status != c.refusal {
-			t.Errorf("%s: %+v, %v", name, user, refusal)
+			t.Errorf("%s: Identify() = %+v, %v; want a refusal with status %d, or a user if that is 0",
+				name, user, refusal, c.refusal)
 		}
 	}
 }
