@@ -28,7 +28,8 @@ func TestABrokersDisksAreItsVolumesThatTakeNewReplicas(t *testing.T) {
 	var r brokerReport
 	err := b.askBroker(t.Context(), &r)
 	if err != nil || r.Drain || !slices.Equal(r.Disks, []balance.Disk{{Capacity: 1000, Used: 700}}) {
-		t.Errorf("%+v, %v", r.Broker, err)
+		t.Errorf("askBroker() reports %+v, %v; want no draining and one disk with 700 of 1000 bytes used",
+			r.Broker, err)
 	}
 	if !r.FailedDisk || len(r.Lookalikes) != 1 {
 		t.Errorf("want a failed disk and a lookalike: %+v", r.Broker)
