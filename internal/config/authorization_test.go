@@ -14,7 +14,7 @@ func TestAuthorizerSettings(t *testing.T) {
 		"super.users=User:a;root":                                       "but got root",
 	} {
 		if _, _, err := BuiltIn(t.TempDir(), []string{standard, setting}); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v", setting, err)
+			t.Errorf("BuiltIn(%q) = %v; want an error with %q", setting, err, want)
 		}
 	}
 	s, _, err := BuiltIn(t.TempDir(), []string{standard, "super.users=User:CN=a,O=b ; Group:x:y;"})

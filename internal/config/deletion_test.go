@@ -47,7 +47,7 @@ func TestValidate_TieringEndsOnlyWithConsentToDeletion(t *testing.T) {
 		}
 		after["remote.log.delete.on.disable"] = "true"
 		if refusal := s.Validate(ResourceTopic, "t", tiered, after); refusal != nil {
-			t.Errorf("%v: %v", after, refusal)
+			t.Errorf("Validate(%v) = %v; want no refusal", after, refusal)
 		}
 	}
 }

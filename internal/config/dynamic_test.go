@@ -25,7 +25,7 @@ func TestCheckDynamic_AppliesTheRulesBetweenKeys(t *testing.T) {
 		key, value, _ := strings.Cut(setting, "=")
 		stored := Dynamic{Default: map[string]string{key: value}}
 		if err := s.CheckDynamic(Dynamic{}, stored); (err != nil) != refused {
-			t.Errorf("%s: %v", setting, err)
+			t.Errorf("CheckDynamic(%s) = %v; want an error: %t", setting, err, refused)
 		}
 		other := Dynamic{Default: stored.Default, Broker: map[string]string{"max.connections": "5"}}
 		if err := s.CheckDynamic(stored, other); err != nil {

@@ -138,7 +138,7 @@ socket.connection.setup.timeout.ms=1
 		t.Fatal(err)
 	}
 	if s.NodeID != 7 || !s.Broker || !s.Controller || s.InterBrokerListener != "INTERNAL" {
-		t.Errorf("%+v", s)
+		t.Errorf("loaded %+v; want node 7, both roles and the inter-broker listener INTERNAL", s)
 	}
 	if diff := cmp.Diff([]Listener{{"PLAINTEXT", "", 9092, 0}, {"INTERNAL", "127.0.0.1", 9095, 0}},
 		s.BrokerListeners); diff != "" {
@@ -208,7 +208,7 @@ func TestEmbedded(t *testing.T) {
 	if s.NodeID != 1 || len(s.BrokerListeners) != 1 || len(s.ControllerListeners) != 1 ||
 		s.HasAdvertisedHost("PLAINTEXT") ||
 		s.HTTPListener == "" || !strings.HasSuffix(s.LogDirs[0], "/data") || !filepath.IsAbs(s.LogDirs[0]) {
-		t.Errorf("%+v", s)
+		t.Errorf("BuiltIn() = %+v; want node 1, a listener for each role and for HTTP, no advertised host, and an absolute path to data", s)
 	}
 	if s, _, err = BuiltIn("./data", []string{"listeners=PLAINTEXT://:1,CONTROLLER://:2"}); err != nil {
 		t.Fatal(err)

@@ -81,7 +81,8 @@ func TestTieredTopic_KeepsItsRecordsWhenASettingIsUnusable(t *testing.T) {
 		c, err := s.Topic(own, Dynamic{})
 		if err == nil || !c.Tiering.Enabled || !c.Tiering.CopyDisabled || c.RetentionMs != -1 ||
 			c.Tiering.LocalRetentionMs != -1 {
-			t.Errorf("%v: %+v, %v", own, c.Tiering, err)
+			t.Errorf("Topic(%v) = %+v with retention %d, %v; want an error, tiering without copying, and both retentions -1",
+				own, c.Tiering, c.RetentionMs, err)
 		}
 	}
 }

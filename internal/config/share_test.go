@@ -59,7 +59,7 @@ func TestShare_NoOpManagerWritesNoDeadLetters(t *testing.T) {
 		}
 		got := s.Share(map[string]string{"errors.deadletterqueue.topic.name": "dlq.x"}, Dynamic{}).DeadLetters
 		if got != (DeadLetterConfig{}) {
-			t.Errorf("%q: %+v", class, got)
+			t.Errorf("manager %q: DeadLetters = %+v; want the zero value", class, got)
 		}
 	}
 	if _, _, err := load(t, text, key+"my.Own"); err == nil {

@@ -31,7 +31,7 @@ func TestStrictKeysHiddenFromJavaAreRejected(t *testing.T) {
 	const open = "allow.everyone.if.no.acl.found=true\n"
 	for _, line := range []string{"\ufeff" + open, "\u00a0" + open, "\u200bsuper.users=User:a\n"} {
 		if _, _, err := parse("f", line+embeddedFile, nil); err == nil || !strings.Contains(err.Error(), "f:1: ") {
-			t.Errorf("%q: %v", line, err)
+			t.Errorf("parse(%q) = %v; want an error at f:1", line, err)
 		}
 	}
 	if _, _, err := parse("f", embeddedFile, []string{" super.users=User:a"}); err == nil {

@@ -69,7 +69,7 @@ func TestNearest(t *testing.T) {
 		"num.partition": "num.partitions", "message.max.byte": "message.max.bytes", "nothing.like.it.at.all": "",
 	} {
 		if got := nearestBrokerKey(name); got != want {
-			t.Errorf("%s: %q", name, got)
+			t.Errorf("nearestBrokerKey(%q) = %q; want %q", name, got, want)
 		}
 	}
 }
@@ -96,7 +96,7 @@ func TestHasNoDynamicEffect(t *testing.T) {
 		{ResourceGroup, "streams.num.warmup.replicas", true},
 	} {
 		if got := (Scope{}).HasNoDynamicEffect(c.r, c.name); got != c.want {
-			t.Errorf("%+v: %v", c, got)
+			t.Errorf("HasNoDynamicEffect(%v, %q) = %t; want %t", c.r, c.name, got, c.want)
 		}
 	}
 }

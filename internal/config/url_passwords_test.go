@@ -30,7 +30,7 @@ func TestURLPasswords_AreUsedButNotShown(t *testing.T) {
 	}
 	for _, text := range []string{aivenOnS3 + "kalda.remote.storage.url=" + url, "num.io.threads=" + url} {
 		if _, _, err := Parse("f", tieredNode+text, nil); err == nil || strings.Contains(err.Error(), "hunter2") {
-			t.Errorf("%s: %v", text, err)
+			t.Errorf("Parse(%q) = %v; want an error without the password", text, err)
 		}
 	}
 }

@@ -132,7 +132,7 @@ func TestTopicConfigPrecedence(t *testing.T) {
 		c.CompressionType != "lz4" ||
 		!c.CleanupCompact || !c.CleanupDelete || c.MaxMessageBytes != 6 || c.MinInsyncReplicas != 2 ||
 		c.SegmentBytes != 1<<30 || c.MinCleanableDirtyRatio != 0.25 {
-		t.Errorf("%+v", c)
+		t.Errorf("Topic() = %+v; want a retention of 2 hours and 9 bytes, segments of 77 ms and 1 GiB, lz4, compact and delete, messages of 6 bytes, 2 in-sync replicas and a ratio of 0.25", c)
 	}
 	if c, err = s.Topic(map[string]string{"segment.ms": "x", "what": "y"}, Dynamic{}); err == nil ||
 		c.SegmentMs != 3*3600*1000 {
@@ -171,7 +171,7 @@ func TestListDefault(t *testing.T) {
 		{ResourceTopic, "leader.replication.throttled.replicas", "", true},
 	} {
 		if v, ok := s.InheritedListValue(c.r, c.name, Dynamic{}); v != c.want || ok != c.ok {
-			t.Errorf("%+v: %q %v", c, v, ok)
+			t.Errorf("InheritedListValue(%v, %q) = %q, %t; want %q, %t", c.r, c.name, v, ok, c.want, c.ok)
 		}
 	}
 	dyn := Dynamic{Default: map[string]string{"log.cleanup.policy": "delete"}}

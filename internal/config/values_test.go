@@ -98,7 +98,7 @@ func TestAddressForms(t *testing.T) {
 		"010.0.0.08:9092": "10.0.0.8", "1.example:9092": "1.example",
 	} {
 		if host, port, ok := splitHostPort(addr); host != want || port != 9092 || !ok {
-			t.Errorf("%s: %q, %d, %v", addr, host, port, ok)
+			t.Errorf("splitHostPort(%q) = %q, %d, %t; want %q, 9092, true", addr, host, port, ok, want)
 		}
 	}
 }

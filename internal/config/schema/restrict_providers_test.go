@@ -14,7 +14,7 @@ func TestRestrictProviders(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, err := p.Resolve("${env:RACK}"); (got == "a") != allowed {
-			t.Errorf("%q: %s, %v", list, got, err)
+			t.Errorf(`providers %q: Resolve() = %q, %v; want it resolved to "a": %t`, list, got, err, allowed)
 		}
 	}
 }

@@ -92,10 +92,10 @@ func TestZoo_TypicalConfiguration(t *testing.T) {
 	}
 	if z.DataDir != "/var/lib/zookeeper" || z.DataLogDir != "/var/log/zookeeper" || z.ClientAddr != ":2181" || !z.Standalone ||
 		z.MinSessionTimeout != 4000 || z.MaxSessionTimeout != 40000 || z.Long(zksetting.AutopurgePurgeInterval) != 24 {
-		t.Errorf("%+v", z)
+		t.Errorf("loaded %+v; want /var/lib/zookeeper, /var/log/zookeeper, :2181, standalone, sessions of 4000 to 40000 ms and a purge interval of 24", z)
 	}
 	if z.Int(zksetting.SnapCount) != 7 || z.Int(zksetting.JuteMaxBuffer) != 99 || z.Int(zksetting.MaxClientCnxns) != 100 || z.Bool(zksetting.EnforceQuota) {
-		t.Errorf("%v", z.values)
+		t.Errorf("values = %v; want snapCount 7, jute.maxbuffer 99, maxClientCnxns 100 and enforceQuota false", z.values)
 	}
 }
 
@@ -155,9 +155,10 @@ func TestZoo_WarningsAndErrors(t *testing.T) {
 		all := strings.Join(w, "\n")
 		switch {
 		case c.err != "" && (err == nil || !strings.Contains(err.Error(), c.err)), c.err == "" && err != nil:
-			t.Errorf("%q: %v", c.text, err)
+			t.Errorf("loadZoo(%q) = %v; want an error with %q, or nil if that is empty", c.text, err, c.err)
 		case !strings.Contains(all, c.warn), c.warn == "" && all != "":
-			t.Errorf("%q: %s", c.text, all)
+			t.Errorf("loadZoo(%q) warns %q; want %q in it, or no warning if that is empty",
+				c.text, all, c.warn)
 		case strings.HasSuffix(c.text, "snapCount=5") && z.Int(zksetting.SnapCount) != 5:
 			t.Errorf("a -D flag has overridden the file")
 		}

@@ -41,7 +41,8 @@ func TestValuesMeanWhatTheyDoInJava(t *testing.T) {
 		}
 		k := Lookup(c.key)
 		if got, _ := z.get(c.key, k.Type); k.Canonical(got) != c.want {
-			t.Errorf("%+v: %q", c, got)
+			t.Errorf("line %q, flags %q: %s = %q; want %q in canonical form",
+				c.line, c.flags, c.key, got, c.want)
 		}
 	}
 }
@@ -98,7 +99,8 @@ func TestFilesBesideTheConfiguration(t *testing.T) {
 		t.Fatal(err)
 	}
 	if z.MyID != 7 || !z.Observer || z.ClientAddr != "[::1]:4" || z.DataLogDir != z.DataDir || z.Members.String() != members+"version=1a" {
-		t.Errorf("%#v", z)
+		t.Errorf("loaded %#v; want observer 7 at [::1]:4, one directory for data and logs, and the members %q",
+			z, members+"version=1a")
 	}
 }
 
@@ -112,7 +114,7 @@ func TestNewDigest(t *testing.T) {
 		h := NewDigest(name)
 		h.Write([]byte("abc"))
 		if got := fmt.Sprintf("%.4x", h.Sum(nil)); got != want {
-			t.Errorf("%s: %s", name, got)
+			t.Errorf(`the %s digest of "abc" begins with %s; want %s`, name, got, want)
 		}
 	}
 }
