@@ -82,7 +82,8 @@ func TestFaults_Accidents(t *testing.T) {
 			for name, err := range s.shortfall(r) {
 				said := regexp.MustCompile(`(WARN|ERROR).*` + name).MatchString(r.log.String())
 				if errors.Is(err, errSilentLoss) && !said {
-					t.Errorf("%s: %v\n%s", name, err, r.log)
+					t.Errorf("%s: %v; want a warning or an error in the log that names the partition:\n%s",
+						name, err, r.log)
 				}
 			}
 			r.n.broker.LogDirs().Checkpoint() // carries out deletions

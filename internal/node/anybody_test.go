@@ -317,7 +317,7 @@ func TestFaults_Anybody(t *testing.T) {
 		wg.Wait()
 		g.goesOn(t)
 		if strings.Contains(g.log.String(), "] ERROR ") || t.Failed() {
-			t.Fatalf("%s", g.log)
+			t.Fatalf("round %d: want no ERROR in the log and no earlier failure; the log:\n%s", round, g.log)
 		}
 	}
 	g.boot(t)

@@ -50,7 +50,8 @@ func TestDynamicKeysAct(t *testing.T) {
 		}
 	}
 	if r.n.verifyTxns.Load() || strings.Contains(r.log.String(), "no effect") {
-		t.Errorf("%s", r.log)
+		t.Errorf("verifyTxns = %t; want false, and no \"no effect\" in the log:\n%s",
+			r.n.verifyTxns.Load(), r.log)
 	}
 	if err := r.configure(kmsg.ConfigResourceTypeBroker, "", "num.io.threads", "9"); err != nil || !strings.Contains(r.log.String(), "no effect") {
 		t.Errorf("%v: in silence\n%s", err, r.log)

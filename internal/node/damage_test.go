@@ -136,13 +136,13 @@ func TestFaults_ForeignDirectories(t *testing.T) {
 		r, err := boot(t, disk)
 		if what != "previous registration;" {
 			if err == nil || !strings.Contains(err.Error(), what) || !strings.Contains(err.Error(), "/c") {
-				t.Errorf("%s: %v", what, err)
+				t.Errorf("boot() = %v; want an error with %q that names /c", err, what)
 			}
 			_ = r.end()
 			continue
 		}
 		if err != nil || !strings.Contains(r.log.String(), what) || !strings.Contains(r.log.String(), file) {
-			t.Fatalf("%s: %v\n%s", what, err, r.log)
+			t.Fatalf("boot() = %v; want nil, and %q and %s in the log:\n%s", err, what, file, r.log)
 		}
 		await(t, "the controller to learn where the partitions are", func() bool {
 			_, err := r.read("sync", 2)

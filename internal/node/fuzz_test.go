@@ -157,7 +157,7 @@ func FuzzRequests(f *testing.F) {
 		}
 		reply, err := g.exchange(listener, key, version, body)
 		if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Fatalf("%v\n%s", err, g.log)
+			t.Fatalf("exchange() = %v; want a reply or a timeout\n%s", err, g.log)
 		}
 		if reply != nil {
 			resp := kmsg.ResponseForKey(key)

@@ -37,7 +37,7 @@ func TestConsumerGroupOverRestart(t *testing.T) {
 		for _, m := range []string{"a", "b"} {
 			resp, err := r.beat(m, epochs[m], has[m])
 			if err != nil || resp.ErrorCode != 0 {
-				t.Fatalf("%s: %+v, %v", m, resp, err)
+				t.Fatalf("the heartbeat of %s = %+v, %v; want no error", m, resp, err)
 			}
 			epochs[m], has[m] = resp.MemberEpoch, nil
 			for _, x := range resp.Assignment.Topics {
@@ -51,7 +51,7 @@ func TestConsumerGroupOverRestart(t *testing.T) {
 		round()
 	}
 	if len(has["a"]) != 1 || len(has["a"][0].Partitions) != 2 || len(has["b"][0].Partitions) != 2 {
-		t.Fatalf("%v", has)
+		t.Fatalf("the assignments are %v; want two partitions of one topic for each of a and b", has)
 	}
 	if m := r.n.groups.RecordMetrics; m.OffsetCommits.Load() != 1 || m.ConsumerRebalances.Load() != 2 {
 		t.Errorf("%d offsets committed, %d rebalances", m.OffsetCommits.Load(), m.ConsumerRebalances.Load())

@@ -100,7 +100,7 @@ func (g *target) answersWell(t *testing.T, listener int, req kmsg.Request) {
 	t.Helper()
 	reply, err := g.exchange(listener, req.Key(), req.GetVersion(), req.AppendTo(nil))
 	if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Fatalf("%T %+v: %v\n%s", req, req, err, g.log)
+		t.Fatalf("exchange(%T %+v) = %v; want a reply or a timeout\n%s", req, req, err, g.log)
 	}
 	if reply != nil {
 		resp := kmsg.ResponseForKey(req.Key())
@@ -128,7 +128,8 @@ func (g *target) loads(t *testing.T) {
 			break
 		}
 		if time.Now().After(end) {
-			t.Fatalf("%v, %v\n%s", kerr.Code(groups.ErrorCode), kerr.Code(txns.ErrorCode), g.log)
+			t.Fatalf("ListGroups = %v, ListTransactions = %v after 20 s; want no errors\n%s",
+				kerr.Code(groups.ErrorCode), kerr.Code(txns.ErrorCode), g.log)
 		}
 	}
 	if strings.Contains(g.log.String(), "] ERROR ") {

@@ -19,7 +19,7 @@ func TestUnreadableMetadataLogIsNotCalledDamaged(t *testing.T) {
 		r, err := boot(t, disk)
 		_ = r.end()
 		if err == nil || !strings.Contains(err.Error(), advice) || strings.Contains(err.Error(), "backup") {
-			t.Errorf("%v: %v", cause, err)
+			t.Errorf("%v: boot() = %v; want an error that advises %q and no backup", cause, err, advice)
 		}
 	}
 }

@@ -160,7 +160,7 @@ func (s *site) mustServeAll() *rig {
 	r, err := s.boot()
 	s.must(err)
 	if wrong := s.shortfall(r); len(wrong) > 0 {
-		s.t.Fatalf("%v\n%s", wrong, r.log)
+		s.t.Fatalf("these partitions fall short: %v; want all their records served\n%s", wrong, r.log)
 	}
 	p := r.n.broker.Partition("txn", 0)
 	s.must(p.LoadProducers())
@@ -190,7 +190,7 @@ func checkFoldersOpenWhole(t *testing.T, archive string) {
 			return err == nil && resp.TransactionStates[0].State == "CompleteCommit"
 		})
 		if log := r.log.String(); strings.Contains(log, "WARN") || strings.Contains(log, "ERROR") {
-			t.Errorf("%s:\n%s", ending, log)
+			t.Errorf("%s: want no WARN or ERROR in the log:\n%s", ending, log)
 		}
 		s.must(r.end())
 		s.mustServeAll()

@@ -195,7 +195,8 @@ func TestShareFetch_MalformedAcknowledgements(t *testing.T) {
 		{5, 5, []int8{1}, kerr.InvalidRequest},
 	} {
 		if err := a.tell(bad.first, bad.last, bad.types...); !errors.Is(err, bad.want) {
-			t.Errorf("%+v: %v", bad, err)
+			t.Errorf("acknowledging %d to %d as %v = %v; want %v",
+				bad.first, bad.last, bad.types, err, bad.want)
 		}
 	}
 	if err := a.tell(0, 4, 2); err != nil {
@@ -235,7 +236,7 @@ func TestShareFetch_NamedTwice(t *testing.T) {
 	}}
 	resp, err := ask[*kmsg.ShareFetchResponse](a.r, req)
 	if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 2 {
-		t.Fatalf("%+v, %v", resp, err)
+		t.Fatalf("ShareFetch = %+v, %v; want one topic with two partitions", resp, err)
 	}
 	one, two := resp.Topics[0].Partitions[0], resp.Topics[0].Partitions[1]
 	if one.AcknowledgeErrorCode != 0 || two.AcknowledgeErrorCode == 0 || two.AcknowledgeErrorMessage == nil {

@@ -26,7 +26,7 @@ func (r *rig) topicID(topic string) [16]byte {
 	req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
 	resp, err := ask[*kmsg.MetadataResponse](r, req)
 	if err != nil || resp.Topics[0].ErrorCode != 0 {
-		r.t.Fatalf("%s: %v", topic, err)
+		r.t.Fatalf("Metadata for %s = %+v, %v; want no error", topic, resp, err)
 	}
 	return resp.Topics[0].TopicID
 }

@@ -17,7 +17,8 @@ func TestNode_RefusesToWaitForItself(t *testing.T) {
 	}
 	r, err := boot(t, disk, "controller.quorum.voters=")
 	if !errors.Is(err, ErrNoVoters) || !strings.Contains(err.Error(), "controller.quorum.voters, which is no longer set") {
-		t.Fatalf("%v\n%s", err, r.log)
+		t.Fatalf("boot() = %v; want ErrNoVoters, saying that controller.quorum.voters is no longer set\n%s",
+			err, r.log)
 	}
 	mustBoot(t, disk).end()
 }

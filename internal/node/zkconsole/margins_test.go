@@ -28,7 +28,8 @@ func TestAnEditedFileIsCheckedForTheNextStart(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			r := c.view(t.Context()).Self.Report
 			if !strings.Contains(fmt.Sprint(r.RestartProblems), want) || r.Settings["syncLimit"] != "5" {
-				t.Errorf("%s: %+v", line, r)
+				t.Errorf("after adding %s the report is %+v; want %q in RestartProblems, and syncLimit still 5",
+					line, r, want)
 			}
 		}
 	})
