@@ -24,7 +24,8 @@ func wantOutage(t *testing.T, name string, c *Client) {
 	} {
 		calls.Go(func() {
 			if err := call(); err == nil || errors.Is(err, ErrNotFound) || errors.Is(err, ErrTooShort) {
-				t.Errorf("%s: %s: %v", name, operation, err)
+				t.Errorf("%s: %s = %v; want an error other than ErrNotFound and ErrTooShort",
+					name, operation, err)
 			}
 		})
 	}

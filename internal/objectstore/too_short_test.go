@@ -31,7 +31,7 @@ func TestS3_TellsAShortObjectFromABrokenConnection(t *testing.T) {
 	for key, position := range map[string]int64{"ends-inside": 1, "ends-before": 5, "broken": 0} {
 		err := client.ReadRange(t.Context(), key, position, make([]byte, 8))
 		if err == nil || errors.Is(err, ErrTooShort) != (key != "broken") {
-			t.Errorf("%s: %v", key, err)
+			t.Errorf("ReadRange(%s) = %v; want an error, which is ErrTooShort: %t", key, err, key != "broken")
 		}
 	}
 }
