@@ -123,7 +123,8 @@ func TestReport_KeepsTheLargestFigures(t *testing.T) {
 	both := Merge(r, r)
 	both.Sort("errors")
 	if len(r.Clients) != MaxRows || !both.Truncated || both.Clients[0].Errors != 2 || both.Topics[0].BytesOut != 6 {
-		t.Errorf("%+v", both)
+		t.Errorf("Merge() = %+v of reports with %d clients; want Truncated, 2 errors for the first client, 6 bytes out, and %d clients",
+			both, len(r.Clients), MaxRows)
 	}
 }
 
