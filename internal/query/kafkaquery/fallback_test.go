@@ -44,7 +44,8 @@ func TestFallback_RemovesWhatIsDenied(t *testing.T) {
 		f := fallback{user: deniedUser("alice", "::1")}
 		err := f.call(req, resp, func() error { return json.Unmarshal([]byte(answer), resp) })
 		if got, _ := json.Marshal(resp); err != nil || bytes.Contains(got, []byte("4242")) {
-			t.Errorf("%s: %v, %s", key.Name(), err, got)
+			t.Errorf("%s: call() = %v with the response %s; want nil, and the denied 4242 removed",
+				key.Name(), err, got)
 		}
 	}
 }

@@ -93,7 +93,8 @@ func TestMirrorStatusIsTheLastRecordOfItsTopic(t *testing.T) {
 		m := &health.Mirror{Topic: "orders", ID: mirrorID}
 		err := ReadMirrorStatus(t.Context(), log, []*health.Mirror{m}, time.Now())
 		if !errors.Is(err, tc.err) || m.State() != tc.want {
-			t.Errorf("%s: %+v, %v", name, m, err)
+			t.Errorf("%s: ReadMirrorStatus() gave %+v, %v; want the state %v, %v",
+				name, m, err, tc.want, tc.err)
 		}
 	}
 }
