@@ -48,7 +48,7 @@ func TestADamagedSnapshotDoesNotReplaceTheLog(t *testing.T) {
 func TestASnapshotOfALaterEpochReplacesTheLog(t *testing.T) {
 	disk, err := storeWithSnapshot(t, kraft.SnapshotID{Offset: 3, Epoch: 2}, false).Load()
 	if err != nil || disk.Log.Start != 3 || disk.Log.End != 3 {
-		t.Fatalf("%+v, %v", disk.Log, err)
+		t.Fatalf("Load() = %+v, %v; want a log that starts and ends at 3", disk.Log, err)
 	}
 }
 

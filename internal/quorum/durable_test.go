@@ -36,6 +36,6 @@ func TestStartSyncsOnce(t *testing.T) {
 		"sync quorum-state.tmp", "sync 00000000000000000000.log", "syncdir __cluster_metadata-0",
 	}
 	if !slices.Equal(ops, want) {
-		t.Errorf("%q", ops)
+		t.Errorf("the start did %q; want %q", ops, want)
 	}
 }

@@ -95,7 +95,8 @@ func TestGoldenLogIsAppliedCompletely(t *testing.T) {
 				t.Errorf("%d records applied, want %d; restored %d", len(m.recs), g.records, m.restored)
 			}
 			if s := q.Status(); s.Epoch != 2 || s.LogEnd <= g.end || s.KRaftVersion != g.version || !m.leads() {
-				t.Errorf("%+v", s)
+				t.Errorf("Status() = %+v; want a leader in epoch 2, a log end after %d and kraft.version %d",
+					s, g.end, g.version)
 			}
 			if err := q.Close(t.Context()); err != nil {
 				t.Fatal(err)
@@ -152,7 +153,7 @@ func TestGoldenBootstrap(t *testing.T) {
 				t.Errorf("%s: leads %t, restored %d", g.name, m.leads(), m.restored)
 			}
 			if s := q.Status(); s.KRaftVersion != g.version {
-				t.Errorf("%s: %+v", g.name, s)
+				t.Errorf("%s: Status() = %+v; want kraft.version %d", g.name, s, g.version)
 			}
 			q.Close(t.Context())
 		}
@@ -171,7 +172,7 @@ func TestGoldenQuorumState(t *testing.T) {
 		}
 		e.Voters = []kraft.ID{1}
 		if got := encodeElection(&e); !bytes.Equal(got, want) {
-			t.Errorf("%s\n%s", got, want)
+			t.Errorf("encodeElection() = %s; want %s", got, want)
 		}
 	}
 	newer := `{"leaderId":1,"leaderEpoch":1,"votedId":-1,"data_version":2}`

@@ -79,6 +79,6 @@ func TestLoadedLogIsSyncedBeforeAnythingIsSent(t *testing.T) {
 		return strings.HasPrefix(s, "send")
 	})
 	if i < 0 || j >= 0 && j < i {
-		t.Errorf("%q", d.lines)
+		t.Errorf("Flush() did %q; want a sync before any send", d.lines)
 	}
 }

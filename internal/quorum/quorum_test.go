@@ -297,7 +297,7 @@ func TestCommitIsOneSync(t *testing.T) {
 	defer mu.Unlock()
 	want := []string{"write 00000000000000000000.log", "sync 00000000000000000000.log"}
 	if !slices.Equal(ops, want) {
-		t.Errorf("%q", ops)
+		t.Errorf("the commit did %q; want %q", ops, want)
 	}
 }
 
