@@ -129,7 +129,7 @@ func FuzzParse(f *testing.F) {
 		s.CheckReads(s)
 		for _, printed := range []string{s.Canonical(), s.Normalized()} {
 			if _, err := Parse(schema.Source{Text: printed, Stored: true}); err != nil && !stored {
-				t.Fatalf("%s: %v", printed, err)
+				t.Fatalf("Parse(%s) = %v; want the printed form of a new schema to parse", printed, err)
 			}
 		}
 	})
@@ -177,7 +177,7 @@ func FuzzDecode(f *testing.F) {
 			return
 		}
 		if _, err := s.Encode(nil, value, ""); !json.Valid(value) || err != nil && !errors.Is(err, schema.ErrLimit) {
-			t.Fatalf("%s: %v", value, err)
+			t.Fatalf("Encode(%s) = %v; want valid JSON from Decode, and nil or ErrLimit", value, err)
 		}
 	})
 }
@@ -196,7 +196,7 @@ func FuzzEncode(f *testing.F) {
 			return
 		}
 		if _, err := s.Decode(nil, payload); err != nil && !errors.Is(err, schema.ErrLimit) {
-			t.Fatalf("%x: %v", payload, err)
+			t.Fatalf("Decode(%x) = %v; want nil or ErrLimit for what Encode wrote", payload, err)
 		}
 	})
 }

@@ -185,7 +185,7 @@ func FuzzDecode(f *testing.F) {
 			return
 		}
 		if err := validate(s, string(value)); err != nil && !errors.Is(err, schema.ErrLimit) {
-			t.Fatalf("%s: %v", value, err)
+			t.Fatalf("validate(%s) = %v; want nil or ErrLimit for what Decode returned", value, err)
 		}
 	})
 }

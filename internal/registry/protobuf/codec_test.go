@@ -144,7 +144,7 @@ func FuzzCodec(f *testing.F) {
 			}
 			m, _, _ := s.splitPayload(payload)
 			if _, err := s.Encode(nil, value, string(m.descriptor.FullName())); err != nil || !json.Valid(value) {
-				t.Fatalf("%s: %v", value, err)
+				t.Fatalf("Encode(%s) = %v; want valid JSON from Decode, and nil", value, err)
 			}
 		}
 	})

@@ -204,7 +204,7 @@ func TestParse_StoredFlawsStillDecodeAndEvolve(t *testing.T) {
 		}
 		for _, reader := range []schema.Schema{s, mustParse(t, p3+"message A { int32 k = 1; }")} {
 			if reasons, err := reader.CheckReads(s); reasons != nil || err != nil {
-				t.Errorf("%s: %q, %v", flaw, reasons, err)
+				t.Errorf("%s: CheckReads() = %q, %v; want no reasons, nil", flaw, reasons, err)
 			}
 		}
 	}
@@ -215,7 +215,7 @@ func TestParse_CountsDeclarationsBeforeExpanding(t *testing.T) {
 	for _, text := range []string{numbered(60_000, "message M%d{}"), descriptor} {
 		allocations := testing.AllocsPerRun(1, func() {
 			if _, err := Parse(schema.Source{Text: text, Stored: true}); !errors.Is(err, schema.ErrLimit) {
-				t.Errorf("%.20s: %v", text, err)
+				t.Errorf("Parse(%.20s...) = %v; want ErrLimit", text, err)
 			}
 		})
 		if allocations > 1000 {
@@ -285,7 +285,7 @@ func TestParse_Limits(t *testing.T) {
 		"enum E {" + numbered(5000, "V%[1]d = %[1]d [deprecated = true];") + "}",
 	} {
 		if _, err := Parse(schema.Source{Text: text, Imports: diamonds}); !errors.Is(err, schema.ErrLimit) {
-			t.Errorf("%.50s: %v", text, err)
+			t.Errorf("Parse(%.50s...) = %v; want ErrLimit", text, err)
 		}
 	}
 }

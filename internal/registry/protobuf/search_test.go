@@ -59,7 +59,7 @@ func BenchmarkSearch(b *testing.B) {
 			start := cpuNanos()
 			for b.Loop() {
 				if out, err = decode(out[:0], payload); err != nil || !condition.In(out) {
-					b.Fatalf("%s, %v", out, err)
+					b.Fatalf("decode() = %s, %v; want a value that meets the condition, nil", out, err)
 				}
 			}
 			b.ReportMetric(float64(cpuNanos()-start)/float64(b.N), "cpu-ns/op")
