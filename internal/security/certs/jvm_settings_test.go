@@ -27,7 +27,7 @@ func TestJVMSettingsRestrictTheHandshake(t *testing.T) {
 			InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12, CurvePreferences: []tls.CurveID{tls.CurveP256},
 		}
 		if err := connect(t, server, client); (err == nil) != c.admitted {
-			t.Errorf("%+v: %v", c, err)
+			t.Errorf("jdk.tls.%s=%s: connect() = %v; want success: %t", c.property, c.value, err, c.admitted)
 		}
 	}
 	expect(t, certs.CheckSystemProperties(map[string]string{"jdk.tls.server.SignatureSchemes": "ed25519"}), "not supported")

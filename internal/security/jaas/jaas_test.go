@@ -53,7 +53,7 @@ func TestFilesWithoutSections(t *testing.T) {
 			t.Fatal(err)
 		}
 		if f, err := Load(path); len(f) != 0 || err != nil {
-			t.Errorf("%q: %v, %v", text, f, err)
+			t.Errorf("Load() of %q = %v, %v; want no sections, nil", text, f, err)
 		}
 	}
 }
@@ -70,7 +70,8 @@ func TestWhatOnlyJavaRefusesIsAWarning(t *testing.T) {
 		f, err := Parse("S { a required " + option + "; };")
 		if err != nil || f["S"][0].Options["p"] != want || !strings.Contains(f.Warning(), "line 1") ||
 			strings.Contains(f.Warning(), "hunter2") {
-			t.Errorf("%s: %q, %v", option, f.Warning(), err)
+			t.Errorf("Parse(%s) = %v, %v with the warning %q; want p=%q, and a warning for line 1 without the password",
+				option, f, err, f.Warning(), want)
 		}
 	}
 	if m, err := ParseInline("a required p=1*;"); err != nil || m[0].Options["p"] != "1*" || m[0].Warning == "" {

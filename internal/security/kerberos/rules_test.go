@@ -54,7 +54,7 @@ func TestConfigFollowsIncludes(t *testing.T) {
 	}
 	c, err := loadConfig(map[string]string{ConfigProperty: filepath.Join(dir, "krb5.main")})
 	if err != nil || c.defaultRealm != "B" || c.kdcsInDNS || len(c.realms.children) != 2 {
-		t.Errorf("%+v, %v", c, err)
+		t.Errorf("loadConfig() = %+v, %v; want the default realm B, no KDCs from DNS, and two realms", c, err)
 	}
 	if _, err := loadConfig(map[string]string{ConfigProperty: filepath.Join(dir, "krb5.loop")}); err == nil {
 		t.Error("accepted a file that includes itself")

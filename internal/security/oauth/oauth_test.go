@@ -129,7 +129,7 @@ func TestAssertionsWithEllipticKeys(t *testing.T) {
 			Assertion: a.Sign, JWTBearer: algorithm == "ES256",
 		}
 		if id, err := v.Validate(must(g.Token(t.Context()))); id.User != "app" {
-			t.Errorf("%s: %v", algorithm, err)
+			t.Errorf(`%s: Validate() = user %q, %v; want the user "app"`, algorithm, id.User, err)
 		}
 	}
 }

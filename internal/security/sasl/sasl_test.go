@@ -32,10 +32,10 @@ func exampleScram() Scram {
 func TestScramFollowsRFC7677(t *testing.T) {
 	x := &scramExchange{Scram: exampleScram(), nonce: serverNonce}
 	if reply, id, err := x.step([]byte(clientFirst)); string(reply) != serverFirst || id != nil {
-		t.Fatalf("%s, %v, %v", reply, id, err)
+		t.Fatalf("step(clientFirst) = %q, %v, %v; want %q and no identity yet", reply, id, err, serverFirst)
 	}
 	if reply, id, err := x.step([]byte(clientFinal)); string(reply) != serverFinal || id.User != "user" {
-		t.Fatalf("%s, %v, %v", reply, id, err)
+		t.Fatalf(`step(clientFinal) = %q, %v, %v; want %q and the user "user"`, reply, id, err, serverFinal)
 	}
 }
 
@@ -52,7 +52,7 @@ func TestScramChecksTheSignedFields(t *testing.T) {
 		proof := s.mac(salted, "Client Key")
 		subtle.XORBytes(proof, proof, s.mac(s.digest(proof), x.transcript+","+signed))
 		if _, id, err := x.step([]byte(signed + ",p=" + encode(proof))); (id != nil) != valid {
-			t.Errorf("%s: %v, %v", signed, id, err)
+			t.Errorf("step(%q) = %v, %v; want an identity: %t", signed, id, err, valid)
 		}
 	}
 }

@@ -167,7 +167,7 @@ func TestErrorsNameTheOptionAndNoValue(t *testing.T) {
 	} {
 		_, err := p.server("$KEYS " + options)
 		if got := fmt.Sprint(err); !strings.Contains(got, want) || strings.Contains(got, "s3cret") {
-			t.Errorf("%s: %s", options, got)
+			t.Errorf("server(%s) = %s; want an error with %q and without the secret", options, got, want)
 		}
 	}
 }
