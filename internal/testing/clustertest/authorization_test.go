@@ -179,7 +179,7 @@ func TestClientsCannotPoseAsTheZooKeeperController(t *testing.T) {
 		} {
 			resp, err := alice.Request(t.Context(), key.Request())
 			if c.must(err); !strings.Contains(fmt.Sprintf("%+v", resp), "ErrorCode:31") {
-				t.Errorf("%s: %+v", key.Name(), resp)
+				t.Errorf("%s = %+v; want error code 31, CLUSTER_AUTHORIZATION_FAILED", key.Name(), resp)
 			}
 		}
 	})

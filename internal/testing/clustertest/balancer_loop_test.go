@@ -356,7 +356,8 @@ func TestTheBalancerLeavesTheOperatorsMovesAndThrottlesAlone(t *testing.T) {
 			t.Fatalf("%d moves, and the operator's is %+v", c.logged("moving a partition"), p)
 		}
 		if fmt.Sprint(view.Throttled) != "map[t:[[] [0:4]]]" || view.Brokers[0].Rates != [2]int64{7777777, 1} {
-			t.Errorf("%v, %+v", view.Throttled, view.Brokers)
+			t.Errorf("the throttled replicas are %v, the brokers %+v; want map[t:[[] [0:4]]], and the rates [7777777 1] on the first",
+				view.Throttled, view.Brokers)
 		}
 	})
 }

@@ -143,7 +143,8 @@ func TestAnOperatorsThrottlesSetDuringTheCleanUpStay(t *testing.T) {
 		// The broker whose request was already on its way loses the rate.
 		view := c.balancerView()
 		if fmt.Sprint(view.Throttled) != "map[t:[[7:7] []]]" || !strings.Contains(fmt.Sprint(view.Brokers), "123456") {
-			t.Errorf("%v, %+v", view.Throttled, view.Brokers)
+			t.Errorf("the throttled replicas are %v, the brokers %+v; want map[t:[[7:7] []]], and the rate 123456 on a broker",
+				view.Throttled, view.Brokers)
 		}
 	})
 }

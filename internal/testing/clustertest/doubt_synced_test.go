@@ -44,7 +44,7 @@ func addUncommittedTails(t *testing.T, c *Cluster) *Node {
 		leader := c.Node(int32(2 + i))
 		c.Net.Partition(leader.Host, c.Node(4).Host)
 		if code := produceOnce(t, leader, -1, value); code != kerr.RequestTimedOut {
-			t.Fatalf("%s: %v", value, code)
+			t.Fatalf("produceOnce(%q) = %v; want RequestTimedOut", value, code)
 		}
 		leader.Kill()
 		awaitLeader(c, int32(3+i))

@@ -265,7 +265,7 @@ func figureEightWith(t *testing.T, c *Cluster, prepare func() []string) {
 	values := prepare()
 	timeOut := func(n *Node, value string) {
 		if code := produceOnce(t, n, -1, value); code != kerr.RequestTimedOut {
-			t.Fatalf("%s: %v", value, code)
+			t.Fatalf("produceOnce(%q) = %v; want RequestTimedOut", value, code)
 		}
 	}
 	c.Net.Partition(c.Node(3).Host, c.Node(2).Host)

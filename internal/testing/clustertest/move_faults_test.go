@@ -118,7 +118,7 @@ func TestMoveFaults_APlanMayKeepAStoppedBrokerButNotAddOne(t *testing.T) {
 				"--execute", "--additional", "--throttle", "1000000", "--reassignment-json-file", file,
 			})
 			if !strings.Contains(out.String(), want) {
-				t.Fatalf("%s: %s", topic, &out)
+				t.Fatalf("reassigning %s printed %q; want %q in it", topic, &out, want)
 			}
 		}
 		c.AwaitISR("kept", 0, 2, 4)

@@ -187,7 +187,7 @@ func TestOnlyTheNodeWithTheWrongClusterIDStops(t *testing.T) {
 		c.Start(c.Nodes[:2]...)
 		for _, n := range c.Nodes[2:] {
 			if err := n.AwaitExit(); err == nil || !strings.Contains(err.Error(), "another cluster id") {
-				t.Errorf("%s: %v", n.Host, err)
+				t.Errorf(`%s: AwaitExit() = %v; want an error with "another cluster id"`, n.Host, err)
 			}
 		}
 		c.CreateTopic("t", 1, 2)

@@ -153,7 +153,7 @@ func TestDeletedRecordsStayDeletedOnEveryReplica(t *testing.T) {
 		time.Sleep(5 * time.Second) // The partition is idle in the follower's session.
 		resp, err := c.Admin().DeleteRecords(t.Context(), kadm.Offsets{"t": {0: {Topic: "t", At: 3}}})
 		if got := resp["t"][0]; err != nil || got.Err != nil || got.LowWatermark != 3 {
-			t.Fatalf("%+v, %v", got, err)
+			t.Fatalf("DeleteRecords() = %+v, %v; want the low watermark 3 and no error", got, err)
 		}
 		c.Node(4).Start()
 		c.AwaitISR("t", 0, 2, 3, 4)

@@ -127,7 +127,8 @@ func TestTiered_ColdReadersLoadEachByteOnce(t *testing.T) {
 					} {
 						r.partitions, r.to = partitions, each/size
 						if got := c.replay(r); got.read > got.served*12/10 || got.requests > got.served/30_000 {
-							t.Errorf("%q %+v: %+v", fault, r, got)
+							t.Errorf("store %q: replay(%+v) = %+v; want at most 1.2 bytes read for each byte served, and one request for each 30,000",
+								fault, r, got)
 						}
 					}
 				}

@@ -103,7 +103,7 @@ func TestRules_LetGoodThingsBe(t *testing.T) {
 	})
 	for _, rule := range rules {
 		for _, c := range rule.check(r) {
-			t.Errorf("%s: %v", rule.name, c)
+			t.Errorf("the rule %s complains: %v; want no complaint", rule.name, c)
 		}
 	}
 }
