@@ -36,7 +36,7 @@ func TestTools_MatchApacheTranscripts(t *testing.T) {
 			}
 			for i := range steps {
 				if d := transcript.Difference(steps[i].Expected(), tools.Run(&steps[i])); d != "" {
-					t.Errorf("$ %s\n%s", steps[i].Line, d)
+					t.Errorf("$ %s\ndiffers from the transcript (-want +got):\n%s", steps[i].Line, d)
 				}
 			}
 		})
@@ -59,7 +59,7 @@ func TestConsoleConsumers_Interrupted(t *testing.T) {
 	} {
 		var out bytes.Buffer
 		if code := call(&cli.Env{In: strings.NewReader("one\n"), Out: &out, Err: &out}, args...); code != 0 {
-			t.Fatalf("%s: %d: %s", args[0], code, &out)
+			t.Fatalf("%s exited with %d; want 0\n%s", args[0], code, &out)
 		}
 	}
 	for _, args := range [][]string{

@@ -105,7 +105,7 @@ func TestConsoleProducer_Interrupted(t *testing.T) {
 	env.In = strings.NewReader("")
 	Dispatch(env, []string{"kalda", "get-offsets", "--bootstrap-server", addr, "--topic", "t"})
 	if got := out.String(); got != "t:0:1\n" && got != "t:0:2\n" {
-		t.Errorf("%q", got)
+		t.Errorf("get-offsets printed %q; want t:0:1 or t:0:2", got)
 	}
 }
 

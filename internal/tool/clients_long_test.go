@@ -70,7 +70,7 @@ func TestConsoleProducer_BatchesFitTheTopic(t *testing.T) {
 			want, failures = short.String()+short.String(), 1
 		}
 		if _, errs := run("console-producer"+topic+c.flags, input); strings.Count(errs, "ERROR") != failures {
-			t.Fatalf("%+v: %.900s", c, errs)
+			t.Fatalf("%+v: want %d errors from console-producer, which printed:\n%.900s", c, failures, errs)
 		}
 		read := fmt.Sprint("--partition 0 --offset 0 --timeout-ms 60000 --max-messages ", 6001-failures)
 		if got, _ := run("console-consumer"+topic+read, ""); got != want {

@@ -38,7 +38,7 @@ func TestToolsAskControllers(t *testing.T) {
 		} {
 			out, errs, _ := runKalda(t, "", append([]string{"kalda"}, strings.Fields(line)...)...)
 			if !strings.Contains(out+errs, want) {
-				t.Errorf("%s: %q %q", line, out, errs)
+				t.Errorf("%s printed %q and %q; want %q in them", line, out, errs, want)
 			}
 		}
 	}

@@ -58,7 +58,7 @@ func TestCompletion_InShells(t *testing.T) {
 			out, err := cmd.CombinedOutput()
 			const want = "loaded\ntopics --bootstrap-server localhost:1 --create\nstorage format --config my.properties\n"
 			if err != nil || string(out) != want {
-				t.Errorf("%v\n%s", err, out)
+				t.Errorf("the shell ended with %v and printed:\n%s\nwant nil and:\n%s", err, out, want)
 			}
 		})
 	}

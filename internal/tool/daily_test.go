@@ -93,7 +93,8 @@ func TestJSON_ListingsAndDescriptions(t *testing.T) {
 	} {
 		out, errs, code := runKalda(t, "", strings.Fields("kalda "+line+b)...)
 		if out != "" || code != 1 || !strings.Contains(errs, want) {
-			t.Errorf("%s: %d %q %q", line, code, out, errs)
+			t.Errorf("%s exited with %d and printed %q, %q; want 1, no output and an error with %q",
+				line, code, out, errs, want)
 		}
 	}
 }

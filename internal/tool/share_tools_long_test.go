@@ -39,7 +39,7 @@ func TestVerifiableShareConsumer(t *testing.T) {
 		out, _ = run(tool+"--verbose --max-messages 1 --acknowledgement-mode async --ack-pattern "+pattern, "")
 		if strings.Count(out, "record_data") != 1 ||
 			!strings.Contains(out, `"key":null,"value":"d","topic":"t","partition":0,"offset":3}`) {
-			t.Errorf("%s:\n%s", pattern, out)
+			t.Errorf("--ack-pattern %s: want only the record \"d\" at offset 3 in:\n%s", pattern, out)
 		}
 	}
 	if out, _ = run("share-groups --describe --group g", ""); !strings.HasSuffix(out, " 0\n") {

@@ -83,7 +83,7 @@ func (c *streamsCluster) join(group string, stay bool) {
 	heartbeat := func() {
 		resp, err := req.RequestWith(c.Context(), c.client.SeedBrokers()[0])
 		if err != nil || resp.ErrorCode != 0 {
-			c.Fatalf("%v %+v", err, resp)
+			c.Fatalf("StreamsGroupHeartbeat = %+v, %v; want no error", resp, err)
 		}
 		req.MemberEpoch, req.Topology = resp.MemberEpoch, nil
 		if resp.ActiveTasks != nil {
@@ -149,7 +149,7 @@ func TestStreamsGroups_MatchesApacheOutput(t *testing.T) {
 		}
 		got := fmt.Sprintf("%sexit %d\n", out, code)
 		if diff := cmp.Diff(slices.Sorted(strings.Lines(want)), slices.Sorted(strings.Lines(got))); diff != "" {
-			t.Errorf("%s:\n%s", line, diff)
+			t.Errorf("%s: the sorted output differs (-want +got):\n%s", line, diff)
 		}
 	}
 	for group, want := range map[string]string{
@@ -205,7 +205,8 @@ func TestConsumerGroups_AnExportedResetIsExecuted(t *testing.T) {
 	out, errs, _ := runKalda(t, "", append(strings.Fields(line), "--bootstrap-server", c.address)...)
 	offsets, err := c.admin.FetchOffsets(t.Context(), "classic")
 	if c.must(err); !strings.Contains(out, "in,0,2\n") || offsets["in"][0].At != 2 {
-		t.Errorf("%s%s%+v", out, errs, offsets)
+		t.Errorf("the reset printed %q, %q and left the offsets %+v; want in,0,2 printed and committed",
+			out, errs, offsets)
 	}
 }
 
@@ -310,7 +311,7 @@ func TestStreamsApplicationReset_ADryRunChangesNothing(t *testing.T) {
 	join.Group, join.MemberID, join.RebalanceTimeoutMillis = "classic", "m2", 600000
 	join.SubscribedTopicNames, join.Topics = []string{"in"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	if resp, err := join.RequestWith(t.Context(), c.client); err != nil || resp.ErrorCode != 0 {
-		t.Fatalf("%v %+v", err, resp)
+		t.Fatalf("ConsumerGroupHeartbeat = %+v, %v; want no error", resp, err)
 	}
 	before := c.state("classic")
 	for _, step := range []struct{ options, prints string }{

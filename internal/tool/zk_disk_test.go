@@ -45,7 +45,7 @@ func TestZKDiskTools_AsApache(t *testing.T) {
 			gl, wl := strings.Split(got, "\n"), strings.Split(w, "\n")
 			for i := range min(len(gl), len(wl)) {
 				if gl[i] != wl[i] {
-					t.Errorf("%s:%d:\n%.200q\n%.200q", c.want, i+1, gl[i], wl[i])
+					t.Errorf("%s:%d:\n got %.200q\nwant %.200q", c.want, i+1, gl[i], wl[i])
 					break
 				}
 			}
@@ -67,20 +67,21 @@ func TestZKTxnLog_RecoverAndChop(t *testing.T) {
 	}
 	out, _, code := runZK(t, "", dump.ZKTxnLog, file)
 	if code != 0 || strings.Count(out, "CRC ERROR - ") != 1 || !strings.Contains(out, "EOF reached after 3 txns.") {
-		t.Errorf("%d %s", code, out)
+		t.Errorf("dumping a damaged log exited with %d; want 0, one CRC ERROR and 3 transactions in:\n%s",
+			code, out)
 	}
 	if _, errs, code := runZK(t, "n\n", dump.ZKTxnLog, "-r", file); code != 1 || errs == "" {
-		t.Errorf("%d %s", code, errs)
+		t.Errorf("a declined recovery exited with %d and printed %q; want 1 and an error", code, errs)
 	}
 	out, errs, code := runZK(t, "", dump.ZKTxnLog, "-r", "-y", file)
 	if code != 0 || !strings.Contains(out, "CRC FIXED - ") || !strings.Contains(out, "written with 1 fixed CRC error(s)") {
-		t.Errorf("%d %s %s", code, out, errs)
+		t.Errorf("the recovery exited with %d; want 0 and one fixed CRC error in:\n%s%s", code, out, errs)
 	}
 	if err := os.WriteFile(file, whole, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if _, errs, code := runZK(t, "", dump.ZKTxnLog, "-c", file, "-z", "0x25"); code != 0 {
-		t.Errorf("%d %s", code, errs)
+		t.Errorf("chopping exited with %d; want 0\n%s", code, errs)
 	}
 	if after, _ := os.ReadFile(file); !bytes.Equal(after, whole) {
 		t.Error("chopping changed the original")
@@ -89,7 +90,8 @@ func TestZKTxnLog_RecoverAndChop(t *testing.T) {
 		t.Error(out)
 	}
 	if _, errs, code := runZK(t, "", dump.ZKTxnLog, file+"x"); code != 1 || !strings.HasPrefix(errs, "File doesn't exist") {
-		t.Errorf("%d %s", code, errs)
+		t.Errorf(`dumping a missing file exited with %d and printed %q; want 1 and "File doesn't exist"`,
+			code, errs)
 	}
 }
 
@@ -99,10 +101,11 @@ func TestZKCleanup(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, errs, code := runZK(t, "", daemon.ZKCleanup, dir, "-n", "2"); code != 1 || !strings.Contains(errs, "greater than or equal") {
-		t.Errorf("%d %s", code, errs)
+		t.Errorf(`-n 2 exited with %d and printed %q; want 1 and "greater than or equal"`, code, errs)
 	}
 	out, errs, code := runZK(t, "", daemon.ZKCleanup, dir, "-n", "3")
 	if code != 0 || errs != "" || strings.Count(out, "Removing file: ") != 1 || !strings.HasSuffix(out, "snapshot.0\n") {
-		t.Errorf("%d %s %s", code, out, errs)
+		t.Errorf("-n 3 exited with %d and printed %q, %q; want 0, only snapshot.0 removed, and no error",
+			code, out, errs)
 	}
 }

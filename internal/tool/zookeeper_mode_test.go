@@ -33,7 +33,7 @@ func TestZooKeeperToolsAnswerAsKafka28(t *testing.T) {
 	tools := transcript.Tools{Binary: os.Args[0], Env: []string{asTool + "=1"}, Dir: dir28, Broker: connect}
 	for i := range steps {
 		if d := transcript.Difference(steps[i].Expected(), tools.Run(&steps[i])); d != "" {
-			t.Errorf("$ %s\n%s", steps[i].Line, d)
+			t.Errorf("$ %s\ndiffers from the transcript (-want +got):\n%s", steps[i].Line, d)
 		}
 	}
 	tree, err := zk.ReadTree(t.Context(), znode.SecureRoots()...)

@@ -34,7 +34,7 @@ func TestParseDeletionOffsets(t *testing.T) {
 	}
 	got, err := readDeletions(t, io.Discard, `{"partitions":[{"topic":"a","partition":2,"offset":-1}]}`)
 	if o, ok := got.Lookup("a", 2); err != nil || !ok || o.At != -1 {
-		t.Errorf("%v, %v", got, err)
+		t.Errorf("readDeletions() = %v, %v; want the offset -1 for a-2, nil", got, err)
 	}
 }
 
@@ -55,6 +55,7 @@ func TestPlanFile_WarnsOfUnknownFields(t *testing.T) {
 	var warnings strings.Builder
 	_, err := readDeletions(t, &warnings, "\ufeff{\"partitions\":[],\r\n\"Partitions\":[]}")
 	if err != nil || !strings.HasPrefix(warnings.String(), `WARN plan.json:2: ignoring the field "Partitions"`) {
-		t.Errorf("%v, %q", err, &warnings)
+		t.Errorf(`readDeletions() = %v and warns %q; want nil, and a warning about "Partitions" at plan.json:2`,
+			err, &warnings)
 	}
 }

@@ -25,7 +25,7 @@ func TestParseTopicPartitionRules(t *testing.T) {
 		{"t", 0, false},
 	} {
 		if got, err := f(c.topic, c.p); err != nil || got != c.want {
-			t.Errorf("%s-%d: %t", c.topic, c.p, got)
+			t.Errorf("the rules select %s-%d: %t, %v; want %t, nil", c.topic, c.p, got, err, c.want)
 		}
 	}
 }

@@ -95,7 +95,8 @@ func TestRemoveVoter_AdvisesUnregisteringOnlyIfNoVoterCanBeRemoved(t *testing.T)
 		leader := &fakeLeader{errorCodes: map[int16]int16{kmsg.RemoveRaftVoter.Int16(): cause.Code}}
 		err := removeVoter(t.Context(), &cli.Env{Out: io.Discard}, leader, &voter{id: 2}, true)
 		if err == nil || strings.Contains(err.Error(), "unregister-controller --id 2") != want {
-			t.Errorf("%s: %v", cause.Message, err)
+			t.Errorf("%s: removeVoter() = %v; want an error, which advises unregister-controller: %t",
+				cause.Message, err, want)
 		}
 	}
 }

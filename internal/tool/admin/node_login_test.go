@@ -41,7 +41,8 @@ func TestLoginOn_ReadsTheServersJAASSection(t *testing.T) {
 	for listener, user := range map[string]string{"CTL": "own", "SASL_SSL": "general"} {
 		got, err := jaas.ParseInline(loginOn(node, file, listener, "")["sasl.jaas.config"])
 		if err != nil || len(got) != 1 || !maps.Equal(got[0].Options, section(user)[0].Options) {
-			t.Errorf("%s: %v, %v", listener, got, err)
+			t.Errorf("the login on %s is %v, %v; want one module with the options of the section for %q",
+				listener, got, err, user)
 		}
 	}
 }

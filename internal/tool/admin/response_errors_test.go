@@ -41,7 +41,7 @@ func TestAddReassignments_FailsUnlessUnauthorizedOrUnsupported(t *testing.T) {
 	} {
 		server := fixedResponse{&kmsg.ListPartitionReassignmentsResponse{ErrorCode: cause.Code}}
 		if err := addReassignments(t.Context(), server, nil); (err != nil) != fails {
-			t.Errorf("%s: %v", cause.Message, err)
+			t.Errorf("%s: addReassignments() = %v; want an error: %t", cause.Message, err, fails)
 		}
 	}
 }

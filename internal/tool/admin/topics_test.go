@@ -18,7 +18,7 @@ func TestParseAssignment(t *testing.T) {
 		"x":     `For input string: "x"`,
 	} {
 		if _, err := parseAssignment(text); err == nil || err.Error() != want {
-			t.Errorf("%s: %v", text, err)
+			t.Errorf("parseAssignment(%q) = %v; want the error %q", text, err, want)
 		}
 	}
 }

@@ -59,7 +59,7 @@ func TestParseTime(t *testing.T) {
 		"2027-01-01T12:00:00Z", "2027-01-01 13:00:00.000+01:00", "2027-01-01T07:00:00-0500", "2027-01-01t12:00z", "1798804800000",
 	} {
 		if got, ok := parseTime(text); !ok || got.Unix() != 1798804800 {
-			t.Errorf("%s: %v", text, got)
+			t.Errorf("parseTime(%q) = %v, %t; want 2027-01-01 12:00 UTC, true", text, got, ok)
 		}
 	}
 }

@@ -18,7 +18,7 @@ func TestChart_SeparateControllerCreatesScramUsers(t *testing.T) {
 	} {
 		plan, err := newEnvironment(t, controller+passwords).planKafka()
 		if got := fmt.Sprint(plan.scramUsers); err != nil || got != want {
-			t.Errorf("%s: %s, %v", passwords, got, err)
+			t.Errorf("%q: planKafka() has the SCRAM users %s, %v; want %s, nil", passwords, got, err, want)
 		}
 	}
 }
@@ -31,7 +31,8 @@ func TestChart_FlagForTheGeneratedJAASFile(t *testing.T) {
 		plan, err := e.planKafka()
 		got := plan.settings["listener.name.sasl_plaintext.plain.sasl.jaas.config"]
 		if err != nil || strings.Contains(got, "user_user") != wantLogin {
-			t.Errorf("%s: %q, %v", passwords, got, err)
+			t.Errorf("%q: planKafka() has the JAAS setting %q, %v; want nil, and user_user in it: %t",
+				passwords, got, err, wantLogin)
 		}
 	}
 }

@@ -64,7 +64,8 @@ func TestFormatAdvice(t *testing.T) {
 		"mkdir /data/__cluster_metadata-0: no space left on device": "",
 	} {
 		if got := adviceForFormatError(message); !strings.Contains(got, want) || (got == "") != (want == "") {
-			t.Errorf("%s: %q", message, got)
+			t.Errorf("adviceForFormatError(%q) = %q; want %q in it, or no advice if that is empty",
+				message, got, want)
 		}
 	}
 }

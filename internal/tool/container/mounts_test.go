@@ -33,7 +33,8 @@ func TestWarnsAboutDataThatWouldVanish(t *testing.T) {
 		e := &environment{warnings: &out, mounts: parseMounts(line("/", "/", "overlay") + c.mounts)}
 		e.warnIfEphemeral(c.dir, c.dir)
 		if got := out.String(); !strings.Contains(got, c.want) || strings.Count(got, "\n") != min(len(c.want), 1) {
-			t.Errorf("%+v: %q", c, got)
+			t.Errorf("%+v: warnIfEphemeral() wrote %q; want one line with %q, or none if that is empty",
+				c, got, c.want)
 		}
 	}
 }

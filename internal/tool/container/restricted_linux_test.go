@@ -123,7 +123,7 @@ func TestHealthListener_ServesNothingElse(t *testing.T) {
 		body, _ := io.ReadAll(response.Body)
 		response.Body.Close()
 		if response.StatusCode != want {
-			t.Errorf("%s: %s %s", route, response.Status, body)
+			t.Errorf("GET %s = %s %s; want status %d", route, response.Status, body, want)
 		}
 	}
 }

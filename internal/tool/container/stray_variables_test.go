@@ -20,7 +20,7 @@ func TestKubernetesServiceLinkIsIgnored(t *testing.T) {
 	}
 	plan, err := newEnvironment(t, "ZOO_SERVERS=server.1=localhost:1:2;3"+link).planZooKeeper()
 	if err != nil || !strings.Contains(plan.configText, "server.1=") {
-		t.Errorf("%+v, %v", plan, err)
+		t.Errorf("planZooKeeper() = %+v, %v; want server.1 in the configuration", plan, err)
 	}
 }
 
@@ -28,7 +28,7 @@ func TestZooMyIDAppliesDespiteAStrayVariable(t *testing.T) {
 	for _, stray := range []string{"ALLOW_ANONYMOUS_LOGIN=yes", "ZOO_LOG_LEVEL=INFO", "ZOOKEEPER_CLIENT_PORT=2181"} {
 		plan, err := newEnvironment(t, "ZOO_MY_ID=2 "+stray).planZooKeeper()
 		if err != nil || plan.idVariable != "ZOO_MY_ID" {
-			t.Errorf("%s: %+v, %v", stray, plan, err)
+			t.Errorf("with %s: planZooKeeper() = %+v, %v; want the id from ZOO_MY_ID", stray, plan, err)
 		}
 	}
 }
@@ -40,7 +40,8 @@ func TestTransactionLogsAreFoundBesideZooDataDir(t *testing.T) {
 			t.Fatal(err)
 		}
 		if plan, err := e.planZooKeeper(); err != nil || !strings.Contains(plan.configText, "/datalog") {
-			t.Errorf("%s: %+v, %v", stray, plan, err)
+			t.Errorf("with %s: planZooKeeper() = %+v, %v; want /datalog in the configuration",
+				stray, plan, err)
 		}
 	}
 }
@@ -71,7 +72,7 @@ func TestAllowPlaintextListenerAddsNoLoginAndNoTLSSetting(t *testing.T) {
 	plan, err := newEnvironment(t, node+"KAFKA_LISTENERS=SSL://:1 KAFKA_SSL_KEYSTORE_FILENAME=k "+
 		"KAFKA_SSL_TRUSTSTORE_FILENAME=t").planKafka()
 	if err != nil || plan.settings["ssl.client.auth"] != "" {
-		t.Errorf("%v, %v", plan, err)
+		t.Errorf("planKafka() = %v, %v; want a plan without ssl.client.auth", plan, err)
 	}
 }
 
@@ -87,7 +88,8 @@ func TestATLSVariableWithoutEffectStopsTheStart(t *testing.T) {
 		name, _, _ := strings.Cut(variable, "=")
 		_, err := newEnvironment(t, node+variable).planKafka()
 		if (err != nil) != stops || stops && !strings.Contains(err.Error(), name) {
-			t.Errorf("%s: %v", variable, err)
+			t.Errorf("with %s: planKafka() = %v; want an error that names the variable: %t",
+				variable, err, stops)
 		}
 	}
 }
@@ -101,7 +103,8 @@ func TestAStrayVariableOfBitnamiChangesNoOtherSetting(t *testing.T) {
 	}
 	for _, stray := range []string{"ALLOW_PLAINTEXT_LISTENER=yes", "KAFKA_ENABLE_KRAFT=no", "KAFKA_CFG_NUM_PARTITIONS=2"} {
 		if got, err := newEnvironment(t, broker+stray).planKafka(); err != nil || !maps.Equal(got.settings, want.settings) {
-			t.Errorf("%s: %v, %v", stray, got.settings, err)
+			t.Errorf("with %s: planKafka() sets %v, %v; want %v, nil",
+				stray, got.settings, err, want.settings)
 		}
 	}
 }
@@ -113,7 +116,8 @@ func TestSingleBrokerWithABitnamiVariableGetsOneReplicaAndAWarning(t *testing.T)
 	plan, err := e.planKafka()
 	if err != nil || plan.settings["offsets.topic.replication.factor"] != "1" ||
 		!strings.Contains(warnings.String(), "ALLOW_PLAINTEXT_LISTENER") {
-		t.Errorf("%v, %v, %s", plan, err, &warnings)
+		t.Errorf("planKafka() = %v, %v and warns %q; want offsets.topic.replication.factor=1, and a warning about ALLOW_PLAINTEXT_LISTENER",
+			plan, err, &warnings)
 	}
 }
 
@@ -140,14 +144,16 @@ func TestPreviouslyIgnoredVariableCannotWidenAccessOrDeleteRecords(t *testing.T)
 		name, _, _ := strings.Cut(strings.Fields(variables)[1], "=")
 		_, err := newEnvironment(t, variables).planKafka()
 		if (err != nil) != stops || stops && !strings.Contains(err.Error(), name) {
-			t.Errorf("%s: %v", variables, err)
+			t.Errorf("with %s: planKafka() = %v; want an error that names %s: %t",
+				variables, err, name, stops)
 		}
 	}
 	plan, err := newEnvironment(t, "ZOOKEEPER_CLIENT_PORT=1 ZOOKEEPER_4LW_COMMANDS_WHITELIST=* "+
 		"ZOOKEEPER_RECONFIG_ENABLED=true ZOOKEEPER_SSL_CLIENT_AUTH=none").planZooKeeper()
 	if err != nil || strings.Contains(plan.configText, "4lw") || strings.Contains(plan.configText, "reconfig") ||
 		!strings.Contains(plan.configText, "ssl.clientAuth=none") {
-		t.Errorf("%+v, %v", plan, err)
+		t.Errorf("planZooKeeper() = %+v, %v; want ssl.clientAuth=none, and no 4lw or reconfig setting",
+			plan, err)
 	}
 }
 
@@ -176,7 +182,7 @@ func TestZooKeeperHostnameVerification(t *testing.T) {
 func TestZooServerIDAppliesWithServersInApacheFormat(t *testing.T) {
 	plan, err := newEnvironment(t, "ZOO_SERVER_ID=2 ZOO_SERVERS=server.2=a:1:2").planZooKeeper()
 	if err != nil || plan.idVariable != "ZOO_SERVER_ID" {
-		t.Errorf("%+v, %v", plan, err)
+		t.Errorf("planZooKeeper() = %+v, %v; want the id from ZOO_SERVER_ID", plan, err)
 	}
 }
 
@@ -184,7 +190,7 @@ func TestSingleBrokerWithABitnamiVolumeGetsOneReplica(t *testing.T) {
 	e := newEnvironment(t, "KAFKA_ZOOKEEPER_CONNECT=z")
 	e.mounts = []mount{{point: e.imagePath("/bitnami/kafka")}}
 	if plan, err := e.planKafka(); err != nil || plan.settings["offsets.topic.replication.factor"] != "1" {
-		t.Errorf("%v, %v", plan, err)
+		t.Errorf("planKafka() = %v, %v; want offsets.topic.replication.factor=1", plan, err)
 	}
 }
 
@@ -195,7 +201,8 @@ func TestAJAASFileInBitnamisOldFolderReplacesTheDefaultPassword(t *testing.T) {
 	}
 	plan, err := e.planKafka()
 	if err != nil || !e.hasJAASFileFlag() || len(plan.scramUsers) > 0 || strings.Contains(fmt.Sprint(plan), `"bitnami"`) {
-		t.Errorf("%v, %v", plan, err)
+		t.Errorf("planKafka() = %v, %v; want the flag for a JAAS file, no SCRAM users and no default password",
+			plan, err)
 	}
 }
 

@@ -39,7 +39,8 @@ func TestChooseLogDirs(t *testing.T) {
 		plan, err := e.planKafka()
 		if got := plan.settings["log.dirs"]; err == nil && !strings.HasSuffix(got, c.want) ||
 			err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%+v: %s, %v", c, got, err)
+			t.Errorf("%+v: planKafka() sets log.dirs=%s, %v; want %q at its end or in the error",
+				c, got, err, c.want)
 		}
 	}
 }
@@ -92,7 +93,7 @@ func TestZooKeeperDirs(t *testing.T) {
 			got = strings.ReplaceAll(plan.configText, e.imagePath("/"), "")
 		}
 		if !strings.Contains(got, c.want) {
-			t.Errorf("%+v: %s", c, got)
+			t.Errorf("%+v: planZooKeeper() gave %q; want %q in it", c, got, c.want)
 		}
 	}
 }
@@ -143,7 +144,8 @@ func TestAnAnonymousVolumeMustNotHideData(t *testing.T) {
 		}
 		if c.hidden == "" && err != nil ||
 			c.hidden != "" && !strings.Contains(fmt.Sprint(err), "volume at "+e.imagePath(c.hidden)+",") {
-			t.Errorf("%+v: %v", c, err)
+			t.Errorf("%+v: configuring = %v; want an error about the volume at %q, or nil if that is empty",
+				c, err, c.hidden)
 		}
 	}
 }
@@ -167,7 +169,8 @@ func TestRequireClientAuthSchemeStopsAnOpenServer(t *testing.T) {
 	} {
 		name, _, _ := strings.Cut(variables, "=")
 		if err := configureZooKeeper(newEnvironment(t, variables)); !strings.HasPrefix(fmt.Sprint(err), name+" asks") {
-			t.Errorf("%s: %v", variables, err)
+			t.Errorf("with %s: configureZooKeeper() = %v; want an error that begins with %q",
+				variables, err, name+" asks")
 		}
 		if err := configureZooKeeper(newEnvironment(t, variables+enforced)); err != nil {
 			t.Errorf("%s, with logins enforced: %v", variables, err)
@@ -185,7 +188,8 @@ func TestRole(t *testing.T) {
 		"KAFKA_NODE_ID=1 ZOO_MY_ID=1":                               "ZOO_MY_ID is for ZooKeeper and KAFKA_NODE_ID",
 	} {
 		if role, _, err := newEnvironment(t, variables).chooseServerKind(); role != want && !strings.HasPrefix(fmt.Sprint(err), want) {
-			t.Errorf("%s: %s, %v", variables, role, err)
+			t.Errorf("with %q: chooseServerKind() = %q, %v; want %q as the kind or at the start of the error",
+				variables, role, err, want)
 		}
 	}
 }

@@ -129,7 +129,8 @@ func TestDaemon_KeepsLogsAndReportsFailure(t *testing.T) {
 		var pid int
 		code, out := start()
 		if _, err := fmt.Sscanf(out, "Started with process id %d", &pid); code != 0 || err != nil {
-			t.Fatalf("%d: %s", code, out)
+			t.Fatalf(`-daemon exited with %d and printed %q; want 0 and "Started with process id N"`,
+				code, out)
 		}
 		if code, out = start(); code != 1 || !strings.Contains(out, ".lock") {
 			t.Errorf("a second node on the folder: %d: %s", code, out)

@@ -15,10 +15,10 @@ func TestProcessesAreFoundWithoutProc(t *testing.T) {
 	all, err := listWithTools(func(name string, _ ...string) (string, error) { return outputs[name], nil })
 	words := []string{"bin/kafka-server-start.sh", "server.properties"}
 	if err != nil || len(all) != 1 {
-		t.Fatalf("%+v, %v", all, err)
+		t.Fatalf("listWithTools() = %+v, %v; want one process", all, err)
 	}
 	if p := all[0]; p.pid != 8 || p.cwd != "/my work" || !slices.Equal(p.words, words) {
-		t.Errorf("%+v", p)
+		t.Errorf(`listWithTools() found %+v; want process 8 in "/my work" with the words %q`, p, words)
 	}
 	_, err = listWithTools(func(string, ...string) (string, error) { return "", exec.ErrNotFound })
 	if err == nil {

@@ -17,7 +17,8 @@ func TestStopFindsANodeOfRunClass(t *testing.T) {
 		"kalda run-class kafka.admin.TopicCommand":           false,
 	} {
 		if args, ok := cutServerCommand(strings.Fields(line)); ok != want || ok && args[0] != "f" {
-			t.Errorf("%s: %v, %v", line, args, ok)
+			t.Errorf("cutServerCommand(%q) = %q, %t; want %t, and f as the first argument if true",
+				line, args, ok, want)
 		}
 	}
 }

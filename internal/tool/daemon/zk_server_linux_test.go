@@ -40,7 +40,7 @@ func TestZkServer_TreatsAZombieAsStopped(t *testing.T) {
 			t.Fatal(err)
 		}
 		if code, out, errs := runZkServer(vars, c.action); code != 0 || out != c.want {
-			t.Errorf("%s: %d %s%s", c.action, code, out, errs)
+			t.Errorf("%s exited with %d and printed %q, %q; want 0 and %q", c.action, code, out, errs, c.want)
 		}
 	}
 }

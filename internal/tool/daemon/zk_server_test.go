@@ -120,7 +120,8 @@ func TestZkServer_ErrorsAndSimpleActions(t *testing.T) {
 	} {
 		code, out, errs := runZkServer(vars, c.args...)
 		if code != c.code || !strings.Contains(out+errs, c.want) {
-			t.Errorf("%v: %d %s%s", c.args, code, out, errs)
+			t.Errorf("%v exited with %d and printed %q, %q; want %d, and %q in the output",
+				c.args, code, out, errs, c.code, c.want)
 		}
 	}
 }

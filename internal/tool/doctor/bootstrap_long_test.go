@@ -30,7 +30,8 @@ func TestHungBootstrapServers(t *testing.T) {
 				r := examine(bootstrap)
 				if r.has(Error, "", "", "") || !strings.Contains(strings.Join(r.Checked, "\n"), "3 brokers") ||
 					r.has(Warning, "cluster", "does not answer", "") != strings.Contains(bootstrap, "hung") {
-					t.Fatalf("%s: %+v", bootstrap, r)
+					t.Fatalf("bootstrap %s: Run() = %+v; want no errors, 3 brokers checked, and a warning exactly if the list names the hung server",
+						bootstrap, r)
 				}
 			}
 		}
@@ -63,7 +64,8 @@ func TestBootstrapServerThatRejectsBesideOneThatAccepts(t *testing.T) {
 		for _, bootstrap := range []string{"other:9092,node1:9092", "node1:9092,other:9092"} {
 			r := Run(t.Context(), &Options{Bootstrap: bootstrap, Host: &p.host})
 			if !r.has(Error, "security", "TLS", "") || !strings.Contains(strings.Join(r.Checked, "\n"), "1 broker") {
-				t.Errorf("%s: %+v", bootstrap, r)
+				t.Errorf("bootstrap %s: Run() = %+v; want an error about TLS, and 1 broker checked",
+					bootstrap, r)
 			}
 		}
 		time.Sleep(time.Minute) // Abandoned connection attempts end.

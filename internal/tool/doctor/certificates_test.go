@@ -99,7 +99,7 @@ func TestCertificateOfABrokerForItsControllers(t *testing.T) {
 	p.host.Now = func() time.Time { return ca.Certificate.NotAfter.AddDate(0, 0, 1) }
 	findings := p.examine().Findings
 	if !slices.ContainsFunc(findings, func(f Finding) bool { return strings.Contains(f.Problem, "expired") }) {
-		t.Errorf("%+v", findings)
+		t.Errorf("the findings are %+v; want one about an expired certificate", findings)
 	}
 }
 
@@ -123,6 +123,6 @@ func TestBrokerClock_IsReadOverHTTPS(t *testing.T) {
 	defer server.Close()
 	x.checkBrokerClock(t.Context(), "localhost:9092")
 	if !x.has(Warning, "clock", "differ by", "") {
-		t.Errorf("%+v", x.Findings)
+		t.Errorf("the findings are %+v; want a warning that the clocks differ", x.Findings)
 	}
 }

@@ -47,9 +47,9 @@ func TestARunningNode(t *testing.T) {
 	})
 	if r.has(Error, "", "", "") || r.has(Warning, "cluster", "", "") ||
 		!r.has(Info, "data", "a node is running", "") {
-		t.Errorf("%+v", r.Findings)
+		t.Errorf("the findings are %+v; want no errors, no warning about the cluster, and the info that a node is running", r.Findings)
 	}
 	if !strings.Contains(strings.Join(r.Checked, "\n"), "1 brokers") {
-		t.Errorf("%q", r.Checked)
+		t.Errorf(`Run() checked %q; want "1 brokers" in it`, r.Checked)
 	}
 }

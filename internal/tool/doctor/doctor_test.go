@@ -184,7 +184,7 @@ func TestAHealthyNodeHasNoFindings(t *testing.T) {
 	p.options.Deep = true
 	r := p.examine()
 	if len(r.Findings) > 0 || r.ExitCode() != 0 {
-		t.Fatalf("%+v", r.Findings)
+		t.Fatalf("the findings are %+v; want none, and exit code 0", r.Findings)
 	}
 	if len(r.Checked) < 6 {
 		t.Errorf("checked only %q", r.Checked)
@@ -213,7 +213,7 @@ func TestAFolderThatWasOnlyFormattedHasNoFindings(t *testing.T) {
 	node := storage.Node{ID: 1, Controller: true, StaticVoters: true, LogDirs: []string{p.dataDir(0)}}
 	p.must(storage.Format(vfs.OS(), &storage.Options{Node: node, ClusterID: "c"}, new(bytes.Buffer)))
 	if r := p.examine(); len(r.Findings) > 0 {
-		t.Errorf("%+v", r.Findings)
+		t.Errorf("the findings are %+v; want none", r.Findings)
 	}
 }
 
@@ -277,7 +277,7 @@ func TestThePortsOfARunningNodeAreNoFinding(t *testing.T) {
 	p.lockBy(7, "kalda server")
 	p.listenFails(syscall.EADDRINUSE)
 	if r := p.examine(); r.Worst() != Info {
-		t.Errorf("%+v", r.Findings)
+		t.Errorf("the findings are %+v; want Info as the worst severity", r.Findings)
 	}
 }
 
@@ -286,7 +286,7 @@ func TestTheEmbeddedDefaultIsFine(t *testing.T) {
 	t.Chdir(p.dir)
 	r := Run(t.Context(), &Options{CheckLocalNode: true, Host: &p.host})
 	if len(r.Findings) != 1 || !r.has(Info, "data", "is not formatted", "data") {
-		t.Errorf("%+v", r.Findings)
+		t.Errorf("the findings are %+v; want only the info that data is not formatted", r.Findings)
 	}
 }
 
@@ -301,7 +301,7 @@ func TestOutput(t *testing.T) {
 		"WARNING  disk: w\n         at z\n         -> d\n" +
 		"INFO     clock: i\n         at x\n         -> d\nerrors: 1, warnings: 1, info: 1\n"
 	if b.String() != want {
-		t.Errorf("%s", b.String())
+		t.Errorf("WriteText() wrote:\n%s\nwant:\n%s", b.String(), want)
 	}
 	b.Reset()
 	if err := r.WriteJSON(&b); err != nil {
@@ -313,7 +313,7 @@ func TestOutput(t *testing.T) {
 	}
 	err := json.Unmarshal(b.Bytes(), &back)
 	if err != nil || back.Errors != 1 || back.Findings[0]["severity"] != "error" {
-		t.Errorf("%v %+v", err, back)
+		t.Errorf("the JSON decodes to %+v, %v; want 1 error, which is the first finding", back, err)
 	}
 	for want, s := range []Severity{Info, Warning, Error} {
 		if got := (&Report{Findings: []Finding{{Severity: s}}}).ExitCode(); got != want {
@@ -327,6 +327,6 @@ func TestLostMetaProperties_IsNotCalledAnUnformattedDirectory(t *testing.T) {
 	p.must(os.Remove(p.path("meta.properties")))
 	r := p.examine()
 	if len(r.Findings) != 1 || !r.has(Error, "data", "its directory holds data", "meta.properties") {
-		t.Errorf("%+v", r.Findings)
+		t.Errorf("the findings are %+v; want only the error that meta.properties is missing from a directory with data", r.Findings)
 	}
 }

@@ -67,7 +67,8 @@ func TestHealth_ABrokerThatIsCutOffIsNoLostQuorum(t *testing.T) {
 		wantOnly(t, c, 2, "broker-down: broker 3 .* cut off")
 		r := examineCluster(t, c, Options{Bootstrap: c.Node(3).Addr()})
 		if r.has(Error, "", "", "") || !r.has(Warning, "", "broker 3 is not ready", "") {
-			t.Errorf("%+v", r.Findings)
+			t.Errorf("the findings are %+v; want no errors, and a warning that broker 3 is not ready",
+				r.Findings)
 		}
 	})
 }
@@ -159,7 +160,7 @@ func TestHealth_FollowerCannotReachItsLeader(t *testing.T) {
 		time.Sleep(time.Minute)
 		r := examineCluster(t, c, Options{Bootstrap: c.Node(2).Addr()})
 		if !r.has(Error, "cluster", "at which broker 3 cannot reach it", "") {
-			t.Errorf("%+v", r.Findings)
+			t.Errorf("the findings are %+v; want an error about an address at which broker 3 cannot reach its leader", r.Findings)
 		}
 	})
 }
@@ -171,7 +172,8 @@ func TestHealth_DoctorCausesNoSASLError(t *testing.T) {
 		defer links.Close()
 		a, _, err := healthquery.Ask(t.Context(), links.To(1, c.Node(1).Addr()), healthquery.Question{Diagnostics: true})
 		if err != nil || !strings.Contains(a.Metrics, "errors_total") || strings.Contains(a.Metrics, "ILLEGAL_SASL_STATE") {
-			t.Errorf("%v\n%s", err, a.Metrics)
+			t.Errorf("Ask() = %v; want nil, and errors_total without ILLEGAL_SASL_STATE in the metrics:\n%s",
+				err, a.Metrics)
 		}
 	})
 }

@@ -15,6 +15,6 @@ func TestHealth_BrokersThatAreDownCountForTheReplicationFactor(t *testing.T) {
 	c.Brokers = append(c.Brokers, &health.Broker{ID: 2, Fenced: true})
 	x.checkEnoughBrokers(c)
 	if x.has(Error, "replication", "", "") {
-		t.Errorf("%+v", x.Findings)
+		t.Errorf("the findings are %+v; want no error about replication", x.Findings)
 	}
 }

@@ -70,7 +70,7 @@ func TestQuorum_StaticVotersThatDifferFromTheLeaders(t *testing.T) {
 		x.Findings, x.options.File, x.cfg.Voters = nil, "server.properties", []config.Voter{{ID: 1}, {ID: 2}}
 		x.compareStaticVoters(tc.voters)
 		if len(x.Findings) != tc.want {
-			t.Errorf("%+v: %+v", tc.voters, x.Findings)
+			t.Errorf("compareStaticVoters(%+v) found %+v; want %d findings", tc.voters, x.Findings, tc.want)
 		}
 	}
 }

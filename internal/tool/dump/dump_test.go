@@ -36,6 +36,6 @@ func TestPrintEntry_MessageFormat1(t *testing.T) {
 		"isvalid: true\n| offset: 0 CreateTime: 5 keySize: -1 valueSize: 1 isValid: true crc: %[1]d\n",
 		crc32.ChecksumIEEE(entry[16:]))
 	if d.out.Flush() != nil || err != nil || out.String() != want {
-		t.Errorf("%s%v", &out, err)
+		t.Errorf("printEntry() = %v and printed:\n%s\nwant nil and:\n%s", err, &out, want)
 	}
 }

@@ -35,7 +35,7 @@ func TestParseDatetimeAndDuration(t *testing.T) {
 		"2020-01-01T02:00:00.000+0200":  1577836800000,
 	} {
 		if got, err := parseDatetime(text); err != nil || got != want {
-			t.Errorf("%s: %d %v", text, got, err)
+			t.Errorf("parseDatetime(%q) = %d, %v; want %d, nil", text, got, err, want)
 		}
 	}
 	for text, want := range map[string]time.Duration{
@@ -43,12 +43,12 @@ func TestParseDatetimeAndDuration(t *testing.T) {
 		"PT1.5S": 1500 * time.Millisecond, "-PT1S": -time.Second,
 	} {
 		if got, err := java.ParseDuration(text); err != nil || got != want {
-			t.Errorf("%s: %v %v", text, got, err)
+			t.Errorf("ParseDuration(%q) = %v, %v; want %v, nil", text, got, err, want)
 		}
 	}
 	for _, text := range []string{"", "P", "5M", "bogus", "PT"} {
 		if d, err := java.ParseDuration(text); err == nil {
-			t.Errorf("%q: %v", text, d)
+			t.Errorf("ParseDuration(%q) = %v, nil; want an error", text, d)
 		}
 	}
 }
@@ -59,7 +59,7 @@ func TestCSVText(t *testing.T) {
 		"a-topic-with-a-rather-long-name": `"a-topic-with-a-rather-long-name"`,
 	} {
 		if got := csvText(text); got != want {
-			t.Errorf("%s: %s", text, got)
+			t.Errorf("csvText(%q) = %s; want %s", text, got, want)
 		}
 	}
 }

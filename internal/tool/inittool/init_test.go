@@ -72,7 +72,7 @@ func TestBadInputWritesNothing(t *testing.T) {
 		"--renew":                                     "must be a folder",
 	} {
 		if got := run(t, Run, "c "+line, 1); !strings.Contains(got, want) {
-			t.Errorf("%s: %s", line, got)
+			t.Errorf("%s printed %q; want %q in it", line, got, want)
 		}
 		if _, err := os.Stat("c"); err == nil {
 			t.Fatalf("%s wrote files", line)
@@ -251,7 +251,7 @@ func TestRemoveNode(t *testing.T) {
 		run(t, Run, "c --add e", 0)
 		for _, name := range []string{"b/" + file, "e/" + file, prometheusFile, stateFile} {
 			if got := content(t, "c/"+name); strings.Contains(got, "old.test") || !strings.Contains(got, "new.test") {
-				t.Errorf("%s:\n%s", name, got)
+				t.Errorf("want new.test and no old.test in %s:\n%s", name, got)
 			}
 		}
 	}

@@ -46,7 +46,7 @@ func TestProperties(t *testing.T) {
 			t.Error(diff)
 		}
 		if refused := err != nil; refused != (want == nil) {
-			t.Errorf("%q: %v", text, err)
+			t.Errorf("LoadProps() of %q = %v; want an error: %t", text, err, want == nil)
 		}
 	}
 }

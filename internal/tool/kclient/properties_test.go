@@ -35,7 +35,8 @@ func TestLoadProps_CommonMistakes(t *testing.T) {
 		var w strings.Builder
 		p, err := LoadProps(&w, "p")
 		if err != nil || p[c.configKey] != c.want || !strings.Contains(w.String(), c.warning) || c.warning == "" && w.Len() > 0 {
-			t.Errorf("%+v: %q, %v, %q", c, p[c.configKey], err, &w)
+			t.Errorf("%+v: LoadProps() = %q, %v and warns %q; want %q, nil and the warning %q",
+				c, p[c.configKey], err, &w, c.want, c.warning)
 		}
 	}
 }
@@ -50,7 +51,7 @@ func TestLoadSettings_ResolvesProvidersOnTheCommandLine(t *testing.T) {
 	var w strings.Builder
 	s, err := loadSettings(&cli.Env{Err: &w, Getenv: os.Getenv}, Producer, p)
 	if err != nil || s.number("linger.ms") != 7 || w.Len() > 0 {
-		t.Errorf("%v, %v, %q", p, err, &w)
+		t.Errorf("loadSettings(%v) = %v and warns %q; want linger.ms=7, nil and no warning", p, err, &w)
 	}
 }
 
@@ -80,7 +81,7 @@ func TestRevocationFlagsAreRefusedFromEveryVariable(t *testing.T) {
 		set := map[string]string{variable: "-Xmx1g -Dcom.sun.net.ssl.checkRevocation=true"}
 		_, err := LoadSecurity(&cli.Env{Getenv: func(name string) string { return set[name] }}, Props{"security.protocol": "SSL"})
 		if !strings.Contains(fmt.Sprint(err), "checkRevocation") {
-			t.Errorf("%s: %v", variable, err)
+			t.Errorf("with %s: LoadSecurity() = %v; want an error about checkRevocation", variable, err)
 		}
 	}
 }

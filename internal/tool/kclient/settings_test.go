@@ -159,7 +159,7 @@ func TestSeedBrokers(t *testing.T) {
 	}
 	for _, bad := range []string{"", "9092", "localhost", "localhost:65536"} {
 		if got, err := ParseBootstrapServers(bad); err == nil {
-			t.Errorf("%q: %q", bad, got)
+			t.Errorf("ParseBootstrapServers(%q) = %q, nil; want an error", bad, got)
 		}
 	}
 }

@@ -61,7 +61,8 @@ func TestAVolumeKeepsItsOwner(t *testing.T) {
 		{"1", testClusterID, true},
 	} {
 		if settings, errs := startKafka(t, tt.id, volume, tt.cluster); (settings != nil) != tt.starts {
-			t.Errorf("%+v: %s", tt, errs)
+			t.Errorf("node %q of cluster %s started: %t; want %t\n%s",
+				tt.id, tt.cluster, settings != nil, tt.starts, errs)
 		}
 	}
 	volume = t.TempDir()

@@ -32,7 +32,8 @@ func TestDynamicTLSSettingsOfTheCopiedListener(t *testing.T) {
 		}
 		m.checkStoredSecurity(n, file.config, config.Dynamic{Broker: map[string]string{"listener.name." + c.key: c.value}})
 		if (len(m.problems) > 0) != c.refused {
-			t.Errorf("%+v: %q", c, m.problems)
+			t.Errorf("stored %s=%s: the problems are %q; want some: %t",
+				c.key, c.value, m.problems, c.refused)
 		}
 	}
 }

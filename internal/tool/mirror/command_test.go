@@ -134,6 +134,6 @@ func TestReportEscapesStoredTexts(t *testing.T) {
 		{Name: "b", Problem: text, Partitions: []mirror.PartitionReport{{Cause: core.CauseExpired, Stopped: text}}},
 	}}, noon)
 	if strings.Count(out.String(), `g\nforged\x1b[2J`) != 4 {
-		t.Errorf("%q", out.String())
+		t.Errorf("printReport() wrote %q; want the text escaped in all 4 places", out.String())
 	}
 }

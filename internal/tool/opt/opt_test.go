@@ -121,7 +121,8 @@ func FuzzParse(f *testing.F) {
 		words := strings.Split(line, "\x00")
 		o, err := testSpec().Parse(words)
 		if err == nil && len(o.Positional) > len(words) {
-			t.Errorf("%q: %q", words, o.Positional)
+			t.Errorf("Parse(%q) has the positional arguments %q; want no more than there are words",
+				words, o.Positional)
 		}
 	})
 }
@@ -143,10 +144,10 @@ func TestRepeats(t *testing.T) {
 		s := &Spec{Argparse: c.argparse, Flags: []Flag{Value("name", "", "").WithShort("n").IfRepeated(c.rule)}}
 		o, err := s.Parse([]string{"--name=a", "-n", c.second})
 		if (err != nil) != (c.want == "") {
-			t.Errorf("%+v: %v", c, err)
+			t.Errorf("%+v: Parse() = %v; want an error: %t", c, err, c.want == "")
 		}
 		if err == nil && (strings.Join(o.AllValues("name"), " ") != c.want || strings.Count(o.Warnings, "\n") != c.warnings) {
-			t.Errorf("%+v: %+v", c, o)
+			t.Errorf("%+v: Parse() = %+v; want the values %q and %d warnings", c, o, c.want, c.warnings)
 		}
 	}
 }

@@ -46,7 +46,8 @@ func TestAnUnwritableLogFolderOnlyWarns(t *testing.T) {
 	warnings, err := p.followScript(startscript.KafkaServerStart)
 	fmt.Fprint(p.out, "a")
 	if err != nil || len(warnings) != 1 || console.String() != "a" {
-		t.Errorf("%v, %q, %q", err, warnings, console.String())
+		t.Errorf(`followScript() = %q, %v, and the console has %q; want one warning, nil and "a"`,
+			warnings, err, console.String())
 	}
 }
 

@@ -75,7 +75,7 @@ func TestKafka_FailedStartGivesAdvice(t *testing.T) {
 	none := filepath.Join(file, "data") // below a file
 	if code := testProcess(&out, &errs).runKafka("", []string{"log.dirs=" + none}); code != 1 ||
 		!strings.Contains(errs.String(), "doctor` to find the cause") {
-		t.Errorf("%d, %q", code, &errs)
+		t.Errorf("runKafka() = %d and printed %q; want 1, and the advice to run doctor", code, &errs)
 	}
 }
 

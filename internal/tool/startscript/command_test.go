@@ -62,7 +62,8 @@ func TestAForeignVariableUndoesNoProtection(t *testing.T) {
 		flag := "-D" + c.property + "="
 		java := read(t, ZooKeeperServerStart, variables{"EXTRA_ARGS": flag + c.own, "JVMFLAGS": flag + c.foreign})
 		if got := java.Properties()[c.property]; got != c.want || (len(java.Warnings()) == 0) != (got == c.foreign) {
-			t.Errorf("%+v: %s, %q", c, got, java.Warnings())
+			t.Errorf("%+v: the property is %q with the warnings %q; want %q, and a warning exactly if the foreign value loses",
+				c, got, java.Warnings(), c.want)
 		}
 	}
 }
@@ -95,7 +96,7 @@ func TestMonitoringGetsOneWarning(t *testing.T) {
 	env := variables{"JMX_PORT": "1", "EXTRA_ARGS": "-javaagent:/a/jolokia.jar=password=hunter2"}
 	want := "ignoring -javaagent:jolokia.jar, JMX_PORT: Kalda has no JMX and runs no Java agents; " + MetricsAdvice
 	if got := read(t, KafkaServerStart, env).Warnings(); !slices.Equal(got, []string{want}) {
-		t.Errorf("%q", got)
+		t.Errorf("Warnings() = %q; want only %q", got, want)
 	}
 }
 
@@ -130,7 +131,7 @@ func TestLogFiles(t *testing.T) {
 			got = append(got, "error")
 		}
 		if strings.Join(slices.Compact(got), " ") != c.want {
-			t.Errorf("%+v: %v, %v", c, got, err)
+			t.Errorf("%+v: LogFiles() = %v, %v; want %q", c, got, err, c.want)
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 func TestAForeignVariableOnlyCausesWarnings(t *testing.T) {
 	c := read(t, ZKServer, variables{"KAFKA_OPTS": "@missing -Djava.security.manager -Dzookeeper.skipACL=yes"})
 	if got := c.Warnings(); len(got) != 1 || !strings.Contains(got[0], "skipACL may widen access") {
-		t.Errorf("%q", got)
+		t.Errorf("Warnings() = %q; want only one, that skipACL may widen access", got)
 	}
 }
 
@@ -17,7 +17,7 @@ func TestIgnoredSecurityFlagsAreNamed(t *testing.T) {
 	const flags = "-Djdk.tls.ephemeralDHKeySize=2048 -Djavax.net.ssl.keyStorePassword=hunter2 -Djdk.tls.new=1"
 	got := read(t, KafkaServerStart, variables{"KAFKA_OPTS": flags}).Warnings()
 	if len(got) != 1 || !strings.HasSuffix(got[0], ": -Djavax.net.ssl.keyStorePassword, -Djdk.tls.new") {
-		t.Errorf("%q", got)
+		t.Errorf("Warnings() = %q; want only one, that names -Djavax.net.ssl.keyStorePassword and -Djdk.tls.new without their values", got)
 	}
 }
 

@@ -212,7 +212,8 @@ func TestOneCommand(t *testing.T) {
 	} {
 		code, out, errs := runCommand(t, append([]string{"-server", host}, c.args...)...)
 		if code != c.code || c.out != "" && out != c.out || !strings.HasPrefix(errs, c.errs) {
-			t.Errorf("%v: %d\n%s%s", c.args, code, out, errs)
+			t.Errorf("%v exited with %d and printed %q, %q; want %d, the output %q (any if empty), and errors that begin with %q",
+				c.args, code, out, errs, c.code, c.out, c.errs)
 		}
 	}
 	if _, out, _ := runCommand(t, "-server", host+"/zookeeper", "ls", "/"); !strings.HasSuffix(out, "[config, quota]\n") {

@@ -124,7 +124,8 @@ func TestParseFlags(t *testing.T) {
 	f, err := parseFlags([]string{"-server", "h:1/x", "-timeout", "500", "-r", "-other", "ls", "-s", "/"})
 	if err != nil || f.server != "h:1/x" || f.timeout.Milliseconds() != 500 || !f.readOnly ||
 		!slices.Equal(f.command, []string{"ls", "-s", "/"}) {
-		t.Errorf("%+v, %v", f, err)
+		t.Errorf(`parseFlags() = %+v, %v; want the server h:1/x, 500 ms, read-only and the command "ls -s /"`,
+			f, err)
 	}
 	for _, args := range [][]string{{"-server"}, {"-timeout", "x"}} {
 		if _, err := parseFlags(args); err == nil {
@@ -158,6 +159,6 @@ func TestRepeatedOptionKeepsItsFirstValue(t *testing.T) {
 	var warnings strings.Builder
 	s.resolveRepeats(&warnings, p)
 	if p.opts["v"] != "1" || strings.Count(warnings.String(), "Warning") != 1 {
-		t.Errorf("%v, %q", p.opts, &warnings)
+		t.Errorf("resolveRepeats() leaves %v and warns %q; want v=1 and one warning", p.opts, &warnings)
 	}
 }

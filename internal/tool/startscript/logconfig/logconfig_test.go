@@ -44,7 +44,8 @@ func TestEachSyntax(t *testing.T) {
 	for name, sample := range samples {
 		for _, text := range []string{sample, "\ufeff" + strings.ReplaceAll(sample, "\n", "\r\n")} {
 			if got, err := rootFiles(name, text); !slices.Equal(got, []Appender{{File: "/flag/a.log", Threshold: "WARN"}}) {
-				t.Errorf("%s: %v, %v", name, got, err)
+				t.Errorf("rootFiles(%s) = %v, %v; want only /flag/a.log with the threshold WARN",
+					name, got, err)
 			}
 		}
 	}
@@ -57,7 +58,7 @@ func TestUnusableConfigurations(t *testing.T) {
 		"deep.xml": strings.Repeat("<a>", 100),
 	} {
 		if got, err := rootFiles(name, text); err == nil {
-			t.Errorf("%s: %v", name, got)
+			t.Errorf("rootFiles(%s) = %v, nil; want an error", name, got)
 		}
 	}
 }

@@ -17,7 +17,8 @@ func TestRotationLimits(t *testing.T) {
 			"</File><rollingPolicy><maxIndex>20</maxIndex><maxFileSize>512MB</maxFileSize></rollingPolicy>", 1),
 	} {
 		if got, err := rootFiles(name, text); len(got) != 1 || got[0].Rotation != (Rotation{512 << 20, 20}) {
-			t.Errorf("%s: %v, %v", name, got, err)
+			t.Errorf("rootFiles(%s) = %v, %v; want one file that rolls at 512 MiB and keeps 20",
+				name, got, err)
 		}
 	}
 }
