@@ -40,7 +40,8 @@ func TestConvert(t *testing.T) {
 			got = append(got, fmt.Sprintf("%d-%d:%d", v.BaseOffset(), v.LastOffset(), v.Count()))
 		}
 		if strings.Join(got, " ") != c.want || !errors.Is(err, c.err) || replica.VerifyCopied(out, 10) != nil {
-			t.Errorf("%s: %v, %v", name, got, err)
+			t.Errorf("%s: convert() = %v, %v; want [%s], %v, and batches that pass VerifyCopied",
+				name, got, err, c.want, c.err)
 		}
 	}
 }

@@ -149,7 +149,7 @@ func TestRun_SurvivesOutages(t *testing.T) {
 		status := report.Topics[0]
 		if report.SourceError == "" || status.Problem == "" || time.Since(status.CaughtUp) < time.Minute ||
 			time.Since(status.Heartbeat) > mirrorlog.MaxHeartbeatInterval {
-			p.Fatalf("%+v", report)
+			p.Fatalf("the status is %+v; want a source error, a problem for the topic, a minute or more since it caught up, and a recent heartbeat", report)
 		}
 		p.from.Net.Heal()
 		p.to.Node(1).Kill()

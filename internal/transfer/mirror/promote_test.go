@@ -151,7 +151,8 @@ func TestFailover_SaysWhatMayBeLost(t *testing.T) {
 		expect(p, "waited briefly", time.Since(start) < 2*mirror.OptionalSourceTimeout, true)
 		if !got.Failover || got.Aborted != 1 || got.Partitions[0].End != 4 ||
 			copiedAt.Sub(got.CaughtUp).Abs() > 5*time.Second || copiedAt.Sub(got.Groups).Abs() > 5*time.Second {
-			p.Fatalf("%+v", got)
+			p.Fatalf("the failover reports %+v; want Failover, 1 aborted transaction, the end 4, and CaughtUp and Groups within 5 s of %v",
+				got, copiedAt)
 		}
 		expect(p, "offsets of the aborted transaction", got.Partitions[0].Unstable, 1)
 		p.to.Produce("t", 0, "new")
