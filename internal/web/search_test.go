@@ -221,7 +221,7 @@ func TestTextStaysText(t *testing.T) {
 	v := visit(t, c.Nodes[0])
 	for _, view := range append(recordViews, "search?key="+url.QueryEscape(markup)) {
 		if _, body := v.fetch("/topics/t/" + view); strings.Contains(body, "<script>") || !strings.Contains(body, "alert") {
-			t.Errorf("%s: %s", view, body)
+			t.Errorf("%s: want the markup shown, but escaped, in:\n%s", view, body)
 		}
 	}
 	resp, _ := v.fetch("/topics/t/download")

@@ -54,7 +54,7 @@ func TestAdmit(t *testing.T) {
 		r := httptest.NewRequest(http.MethodPost, c.url+"/new-topic", nil)
 		r.RemoteAddr, r.Header = "127.0.0.1:1", http.Header{"Origin": {c.origin}, "Sec-Fetch-Site": {c.site}}
 		if err := newGuard(t, c.audience).Admit(r); (err == nil) != c.admitted {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Admit() = %v; want success: %t", name, err, c.admitted)
 		}
 	}
 	if _, err := NewGuard(access.Everybody, []string{"kafka1:9404"}, slog.Default()); err == nil {
@@ -131,7 +131,7 @@ func TestDataLoss(t *testing.T) {
 	} {
 		got := DataLoss(map[string]string{change[0]: change[1]}, []Change{{change[0], &change[2]}})
 		if (len(got) > 0) != warns {
-			t.Errorf("%v: %q", change, got)
+			t.Errorf("DataLoss(%v) = %q; want a warning: %t", change, got, warns)
 		}
 	}
 	if got := DataLoss(nil, []Change{{"retention.ms", nil}, {"retention.bytes", new("1")}}); len(got) != 2 {

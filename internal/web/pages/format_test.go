@@ -49,7 +49,7 @@ func TestParseTime(t *testing.T) {
 		"2025-03-01 14:30", "2025-03-01 14:30:00.000", "2025-03-01T15:30:00+01:00", "15m", "-15m", "1740839400000",
 	} {
 		if got, ok := parseTime(text, time.UnixMilli(want).Add(15*time.Minute)); !ok || got != want {
-			t.Errorf("%s: %d, %t", text, got, ok)
+			t.Errorf("parseTime(%q) = %d, %t; want %d, true", text, got, ok, int64(want))
 		}
 	}
 }
@@ -58,10 +58,10 @@ func TestChartStacksSeriesByTheirEnds(t *testing.T) {
 	c := newChart("", countScale, []series{{"old", []float64{1000, 1000}}, {"dead", nil}, {"new", []float64{500}}})
 	if c.Current != "1.5k" || c.Top != "2k" || len(c.Layers) != 2 ||
 		c.Layers[0].Color != 2 || c.Layers[0].Line != "560.0,50.0 600.0,25.0 " {
-		t.Errorf("%+v", c)
+		t.Errorf(`newChart() = %+v; want Current 1.5k, Top 2k and two layers, the first with color 2 and the line "560.0,50.0 600.0,25.0 "`, c)
 	}
 	if idle := newChart("", byteScale, []series{{"", []float64{0}}}); idle.Layers[0].Line != "600.0,100.0 " {
-		t.Errorf("%+v", idle)
+		t.Errorf(`the idle chart is %+v; want the line "600.0,100.0 "`, idle)
 	}
 }
 
@@ -71,7 +71,8 @@ func FuzzPreview(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		for _, text := range []string{preview(data, maxPreview).Text, displayName(string(data))} {
 			if len(text) > 4*maxPreview || !utf8.ValidString(text) || strings.ContainsAny(text, "\x00\x1b\x7f\u202e") {
-				t.Errorf("%q", text)
+				t.Errorf("the shown text is %q; want at most %d bytes of valid UTF-8 without control characters",
+					text, 4*maxPreview)
 			}
 		}
 	})
