@@ -22,13 +22,13 @@ func TestLoadSecurity_KafkaSettingsOverrideSystemProperties(t *testing.T) {
 	}
 	s, err := load("zookeeper.ssl.endpoint.identification.algorithm", "")
 	if err != nil || !s.Authenticates() || !s.TLSOptions.SkipHostnameVerification {
-		t.Errorf("%+v, %v", s, err)
+		t.Errorf("LoadSecurity() = %+v, %v; want authentication without host name verification", s, err)
 	}
 	for key, want := range map[string]string{
 		"ssl.client.enable": "not true or false", "ssl.crl.enable": "revocation", "sasl.clientconfig": "JAAS section yes",
 	} {
 		if _, err := load("zookeeper."+key, "yes"); !strings.Contains(fmt.Sprint(err), want) {
-			t.Errorf("%s: %v", key, err)
+			t.Errorf("%s=yes: LoadSecurity() = %v; want an error with %q", key, err, want)
 		}
 	}
 }
@@ -59,7 +59,7 @@ func TestLoadSecurity_HostNames(t *testing.T) {
 		}
 		err = s.TLS("zk-1.a.test").VerifyConnection(tls.ConnectionState{PeerCertificates: []*x509.Certificate{pairs[0].Leaf}})
 		if (err == nil) != c.accepted {
-			t.Errorf("%+v: %v", c, err)
+			t.Errorf("%+v: VerifyConnection() = %v; want success: %t", c, err, c.accepted)
 		}
 	}
 }

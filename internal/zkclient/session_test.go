@@ -190,7 +190,7 @@ func TestParseConnectString(t *testing.T) {
 	servers, chroot := ParseConnectString("a:1, b,[::1]:3,::1/x/y/")
 	want := []string{"a:1", "b:2181", "[::1]:3", "[::1]:2181"}
 	if !slices.Equal(servers, want) || chroot != "/x/y" {
-		t.Errorf("%v %q", servers, chroot)
+		t.Errorf(`ParseConnectString() = %v, %q; want %v, "/x/y"`, servers, chroot, want)
 	}
 }
 
