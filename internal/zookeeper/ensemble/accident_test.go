@@ -41,7 +41,7 @@ func TestFolderOfRelease957038b(t *testing.T) {
 		}
 		for path, value := range want {
 			if got, _, code := c.get(path, false); code != jute.OK || got != value {
-				t.Errorf("%s: %q, %v", path, got, code)
+				t.Errorf("get(%s) = %q, %v; want %q, OK", path, got, code, value)
 			}
 		}
 		for path, code := range map[string]jute.Code{"/guarded": jute.NoAuth, "/deleted": jute.NoNode, "/nodes": jute.OK} {

@@ -210,7 +210,7 @@ func TestPings(t *testing.T) {
 		}
 		var h jute.ReplyHeader
 		if h.Decode(jute.NewDecoder(b, 0)); h.Xid != jute.XidPing || h.Err != jute.OK || h.Zxid == 0 {
-			t.Errorf("%+v", h)
+			t.Errorf("the reply to a ping with xid %d is %+v; want XidPing, OK and a zxid", xid, h)
 		}
 	}
 }
@@ -273,7 +273,7 @@ func TestAfterClose(t *testing.T) {
 	}
 	b, err := c.receive()
 	if err != nil || binary.BigEndian.Uint32(b[12:]) != 0 {
-		t.Fatalf("%x %v", b, err)
+		t.Fatalf("the reply to closeSession is %x, %v; want error code 0", b, err)
 	}
 	if err := expectClosed(c.nc); err != nil {
 		t.Error(err)

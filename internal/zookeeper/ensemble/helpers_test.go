@@ -200,7 +200,7 @@ func (c *client) must(op jute.OpCode, r, resp jute.Record) jute.ReplyHeader {
 	c.t.Helper()
 	h := c.call(op, r, resp)
 	if h.Err != jute.OK {
-		c.t.Fatalf("%v: %v", op, h.Err)
+		c.t.Fatalf("%v = %v; want OK", op, h.Err)
 	}
 	return h
 }

@@ -81,7 +81,7 @@ func checkQuotaMetrics(t *testing.T, s *Server, c *client) {
 		c.call(jute.OpSetData, setOf("/nsx/q1", 10), nil).Err,
 	}
 	if fmt.Sprint(codes) != fmt.Sprint([]jute.Code{jute.OK, jute.OK, jute.QuotaExceeded, jute.QuotaExceeded}) {
-		t.Errorf("%v", codes)
+		t.Errorf("three creates and a setData = %v; want OK twice, then QuotaExceeded twice", codes)
 	}
 	want := `nsx_quota_count_limit 3
 nsx_quota_bytes_limit 8

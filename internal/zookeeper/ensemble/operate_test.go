@@ -233,7 +233,8 @@ func TestCommands_Snapshot(t *testing.T) {
 	}
 	status, header, body = fetch(t, url+"?streaming=false", "Authorization", "digest u:p")
 	if status != http.StatusOK || header.Get("snapshot_size") == "" || !strings.Contains(body, `"error" : null`) {
-		t.Errorf("%d %v %s", status, header, body)
+		t.Errorf("snap?streaming=false = %d %v %s; want 200, a snapshot_size header and a null error",
+			status, header, body)
 	}
 	c := zkclient.Open(zkclient.Config{Servers: []string{s.Addr().String()}, SessionTimeout: 30 * time.Second})
 	t.Cleanup(c.Close)
@@ -261,7 +262,7 @@ func TestCommands_Limits(t *testing.T) {
 	}
 	for path, want := range map[string]int{"x": http.StatusNotFound, "": http.StatusOK} {
 		if status, _, _ := fetch(t, url+path); status != want {
-			t.Errorf("%s: %d", path, status)
+			t.Errorf("GET %s = %d; want %d", url+path, status, want)
 		}
 	}
 	req, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, url+"/ruok", nil)

@@ -78,7 +78,8 @@ func TestRestore(t *testing.T) {
 		},
 	} {
 		if status, text := post(t, base+"restore", r.body); status != r.status || s.View().Zxid() != before {
-			t.Errorf("%s: %s", name, text)
+			t.Errorf("restoring %s = %d %s; want status %d, and the zxid still %v",
+				name, status, text, r.status, before)
 		}
 	}
 	if status, text := post(t, base+"rest", snapshot, "digest u:p"); status != http.StatusOK {
@@ -102,7 +103,7 @@ func TestRestore(t *testing.T) {
 	}
 	create("/c", "", 0)
 	if names, _, err := c.Children(t.Context(), "/", false); err != nil || strings.Join(names, " ") != "a c mine zookeeper" {
-		t.Errorf("%v %v", names, err)
+		t.Errorf("Children(/) = %v, %v; want [a c mine zookeeper], nil", names, err)
 	}
 	if text := ask(t, s, "mntr"); !strings.Contains(text, "zk_restore_error_count\t3\n") ||
 		!strings.Contains(text, "zk_cnt_restore_time\t2\n") {
@@ -236,7 +237,7 @@ func TestRestore_DisabledOrRateLimited(t *testing.T) {
 		url := "http://" + o.Admin.String() + "/commands/restore"
 		post(t, url, "junk")
 		if status, text := post(t, url, "junk"); status != want {
-			t.Errorf("%q: %s", lines, text)
+			t.Errorf("with %q: a second restore = %d %s; want status %d", lines, status, text, want)
 		}
 		if status, _, _ := fetch(t, url); status != http.StatusMethodNotAllowed {
 			t.Errorf("GET: %d", status)

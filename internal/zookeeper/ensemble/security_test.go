@@ -262,7 +262,7 @@ func TestSecurity_HTTPS(t *testing.T) {
 		t.Cleanup(web.Close)
 		for _, command := range []string{"initial_configuration", "system_properties", "conf", "envi", "snapshot"} {
 			if got := get("https", web.Admin, "/commands/"+command, key); got != "200" {
-				t.Errorf("%s, %s: %s", mode, command, got)
+				t.Errorf("%s: the command %s over HTTPS = %s; want 200", mode, command, got)
 			}
 		}
 		got := fmt.Sprintln(get("http", web.Admin, "/commands/ruok", key), get("http", web.Admin, "/commands/snapshot", key),

@@ -100,7 +100,7 @@ func TestMovedSession_Timeout(t *testing.T) {
 	c, n := open(t, s), dial(t, s)
 	r := n.connect(&jute.ConnectRequest{Timeout: 200, SessionID: c.session, Password: c.passwd})
 	if r.SessionID != c.session || r.Timeout != 200 {
-		t.Fatalf("%+v", r)
+		t.Fatalf("connect() = %+v; want the session %v with the timeout 200", r, c.session)
 	}
 	n.awaitClosed()
 }
@@ -239,7 +239,7 @@ func TestThrottle(t *testing.T) {
 			}()
 			for i := range int32(n) {
 				if h, _ := c.reply(); h.Xid != i+1 || h.Err != jute.OK {
-					t.Errorf("%+v", h)
+					t.Errorf("the reply is %+v; want xid %d and OK", h, i+1)
 				}
 			}
 		})

@@ -36,7 +36,7 @@ func TestConnectionThrottle_Tokens(t *testing.T) {
 		{1000, false, true, 3},
 	} {
 		if got := d.allow(c.now, c.comesBack); got != c.want {
-			t.Errorf("%d: %v", i, got)
+			t.Errorf("step %d: allow(%d, %t) = %t; want %t", i, c.now, c.comesBack, got, c.want)
 		}
 		if gone, _ := d.state(); gone != c.gone {
 			t.Errorf("%d: %d tokens are gone, not %d", i, gone, c.gone)
@@ -212,7 +212,7 @@ func TestStaleRequests(t *testing.T) {
 	close(disk.resume)
 	for _, c := range []*client{c, a, a, a, a, a, a} {
 		if h, _ := c.reply(); h.Err != jute.OK {
-			t.Errorf("%+v", h)
+			t.Errorf("the reply is %+v; want OK", h)
 		}
 	}
 	eventually(t, "the pipeline is empty", func() bool { return s.outstanding.Load() == 0 })
@@ -238,7 +238,7 @@ func TestLargeRequests(t *testing.T) {
 	close(disk.resume)
 	for _, c := range []*client{a, c} {
 		if h, _ := c.reply(); h.Err != jute.OK {
-			t.Errorf("%+v", h)
+			t.Errorf("the reply is %+v; want OK", h)
 		}
 	}
 	c.must(jute.OpSetData, setOf("/n", 4000), nil)

@@ -128,7 +128,7 @@ func TestWatchLimit(t *testing.T) {
 		{jute.OpSetWatches, &jute.SetWatches{Exist: []string{"/w5"}}},
 	} {
 		if h := c.call(r.op, r.r, nil); h.Err != jute.QuotaExceeded {
-			t.Errorf("%v: %v", r.op, h.Err)
+			t.Errorf("%v = %v; want QuotaExceeded", r.op, h.Err)
 		}
 	}
 	if n := s.Stats().Watches; n != 3 {

@@ -240,7 +240,7 @@ func TestFrameInPieces(t *testing.T) {
 		t.Fatal(err)
 	}
 	if h, _ := c.reply(); h.Xid != 1 || h.Err != jute.OK {
-		t.Errorf("%+v", h)
+		t.Errorf("the reply is %+v; want xid 1 and OK", h)
 	}
 	if h, body := c.reply(); h.Xid != 2 || h.Err != jute.OK || len(body) != 4+9000+jute.StatSize {
 		t.Errorf("%+v, %d bytes", h, len(body))
@@ -282,7 +282,7 @@ func TestWords(t *testing.T) {
 		_, _ = nc.Write([]byte(word + "\n"))
 		_ = nc.SetReadDeadline(time.Now().Add(testTimeout))
 		if b, err := io.ReadAll(nc); string(b) != want || err != nil {
-			t.Errorf("%s: %q %v", word, b, err)
+			t.Errorf("the answer to %s is %q, %v; want %q, nil", word, b, err, want)
 		}
 		nc.Close()
 	}

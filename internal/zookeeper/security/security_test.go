@@ -13,7 +13,7 @@ func TestQuorumAdmitsOnlyPrincipalsOfMemberHosts(t *testing.T) {
 		"zk/zk1@R": true, "zk/laptop@R": false, "zk1@R": false, "zk@zk1": false, "zk/zk1/x@R": false,
 	} {
 		if err := q.authorize(t.Context(), principal, []string{"ZK1", ""}); (err == nil) != want {
-			t.Errorf("%s: %v", principal, err)
+			t.Errorf("authorize(%q) = %v; want success: %t", principal, err, want)
 		}
 	}
 }
@@ -32,7 +32,7 @@ func TestKerberosIdentities(t *testing.T) {
 			t.Fatal(err)
 		}
 		if ids := (&Clients{z: z, rules: rules}).SASLIdentities(c[1]); len(ids) != 1 || ids[0].ID != c[2] {
-			t.Errorf("%q: %v", c, ids)
+			t.Errorf("with %q: SASLIdentities(%q) = %v; want only %q", c[0], c[1], ids, c[2])
 		}
 	}
 }
