@@ -39,8 +39,9 @@ func (f Filter) matchesPattern(p Pattern) bool {
 }
 
 func (f Filter) matchesEntry(e Entry) bool {
-	return (f.Principal == nil || *f.Principal == e.Principal) &&
-		(f.Host == nil || *f.Host == e.Host) &&
-		(f.Operation == AnyOperation || f.Operation == e.Operation) &&
-		(f.Permission == AnyPermission || f.Permission == e.Permission)
+	principalMatches := f.Principal == nil || *f.Principal == e.Principal
+	hostMatches := f.Host == nil || *f.Host == e.Host
+	operationMatches := f.Operation == AnyOperation || f.Operation == e.Operation
+	permissionMatches := f.Permission == AnyPermission || f.Permission == e.Permission
+	return principalMatches && hostMatches && operationMatches && permissionMatches
 }

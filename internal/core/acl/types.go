@@ -136,6 +136,12 @@ func (t ResourceType) Operations() []Operation {
 
 // Implies reports whether the permission to do o includes the permission to do other.
 func (o Operation) Implies(other Operation) bool {
-	return other == Describe && (o == Read || o == Write || o == Delete || o == Alter) ||
-		other == DescribeConfigs && o == AlterConfigs
+	switch other {
+	case Describe:
+		return o == Read || o == Write || o == Delete || o == Alter
+	case DescribeConfigs:
+		return o == AlterConfigs
+	default:
+		return false
+	}
 }

@@ -259,7 +259,8 @@ func (p *part) rackGain(from, to *broker) int {
 		if b != from && b.rack == from.rack {
 			lost = 0
 		}
-		if b != from && (b.rack == to.rack || b.rackUnknown && from.rack != 0 && from.rack != to.rack) {
+		assumedInDestination := b.rackUnknown && from.rack != 0 && from.rack != to.rack
+		if b != from && (b.rack == to.rack || assumedInDestination) {
 			won = 0
 		}
 	}

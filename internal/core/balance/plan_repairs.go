@@ -161,8 +161,11 @@ func (l *layout) repairRacks() {
 func (p *part) redundantInRack() (worst *broker) {
 	for _, b := range p.at {
 		shares := slices.ContainsFunc(p.at, func(o *broker) bool { return o != b && o.rack == b.rack })
-		if (shares || b.rack == 0) && !b.Down &&
-			(worst == nil || cmp.Or(p.topic.count(b)-p.topic.count(worst), b.Replicas-worst.Replicas) > 0) {
+		addsRack := !shares && b.rack != 0
+		if addsRack || b.Down {
+			continue
+		}
+		if worst == nil || cmp.Or(p.topic.count(b)-p.topic.count(worst), b.Replicas-worst.Replicas) > 0 {
 			worst = b
 		}
 	}

@@ -96,7 +96,8 @@ func (r *Range) Ratio() float64 {
 
 // Due reports whether the log should be cleaned.
 func (r *Range) Due(c *Config) bool {
-	return r.Revisit || r.Dirty > 0 && (r.Unfinished || r.OverdueMs > 0 || r.Ratio() > c.MinDirty)
+	dirtyPartDue := r.Dirty > 0 && (r.Unfinished || r.OverdueMs > 0 || r.Ratio() > c.MinDirty)
+	return r.Revisit || dirtyPartDue
 }
 
 // DirtierThan reports whether r is to be cleaned before o. As in Apache Kafka, being late only makes a log
@@ -130,8 +131,10 @@ func Groups(segs []Segment, end, bound batch.Offset, c *Config) (groups []int) {
 			if j+1 < n {
 				maxOffset = segs[j+1].Base - 1
 			}
-			if sum.Size+s.Size > c.SegmentBytes || sum.Index+s.Index > c.IndexBytes ||
-				sum.TimeIndex+s.TimeIndex > c.IndexBytes || s.Size > 0 && maxOffset-first.Base > math.MaxInt32 {
+			segmentOverflows := sum.Size+s.Size > c.SegmentBytes
+			indexOverflows := sum.Index+s.Index > c.IndexBytes || sum.TimeIndex+s.TimeIndex > c.IndexBytes
+			deltaOverflows := s.Size > 0 && maxOffset-first.Base > math.MaxInt32
+			if segmentOverflows || indexOverflows || deltaOverflows {
 				break
 			}
 			sum.Size += s.Size

@@ -299,7 +299,12 @@ func sortedIndexes(topicIndex map[string]int, lists ...[]string) (indexes []int)
 func (c *Core) resolveRegex(g *group, re string, mayDescribe func(string) bool) (changed bool) {
 	s, img := g.consumer, c.image
 	old := s.regexes[re]
-	if re == "" || img == nil || s.regexJobs[re] != nil || old != nil && !c.isRegexRefreshDue(old) {
+	if re == "" || img == nil {
+		return false
+	}
+	isBeingResolved := s.regexJobs[re] != nil
+	isFresh := old != nil && !c.isRegexRefreshDue(old)
+	if isBeingResolved || isFresh {
 		return false
 	}
 	var previous *resolvedRegex

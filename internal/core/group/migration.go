@@ -194,8 +194,11 @@ func (c *Core) mayDowngrade(g *group, leaving []string, otherBytes int) bool {
 		}
 	}
 	remaining := s.members.Len() - len(leaving)
-	return c.cfg.AllowDowngrade && nonClassic == 0 && remaining > 0 && remaining <= c.cfg.ClassicMaxSize &&
-		(c.cfg.MaxBatchBytes == nil || otherBytes+c.maxDowngradeBytes(g) <= c.cfg.MaxBatchBytes())
+	suitsClassicGroup := nonClassic == 0 && remaining > 0 && remaining <= c.cfg.ClassicMaxSize
+	if !c.cfg.AllowDowngrade || !suitsClassicGroup {
+		return false
+	}
+	return c.cfg.MaxBatchBytes == nil || otherBytes+c.maxDowngradeBytes(g) <= c.cfg.MaxBatchBytes()
 }
 
 // memberOverhead is an upper bound for the bytes that a member takes in a record besides its strings,

@@ -196,8 +196,9 @@ func (c *Core) findOrCreateConsumerMember(
 	}
 	// A static member that switches from the classic protocol starts again from epoch 0, even under its old
 	// member id.
-	replacesStatic := m.id != in.Member || in.Epoch == 0 && m.classic != nil &&
-		in.Instance != nil && equalOptional(m.instance, in.Instance)
+	isSameInstance := in.Instance != nil && equalOptional(m.instance, in.Instance)
+	leavesClassicProtocol := in.Epoch == 0 && m.classic != nil
+	replacesStatic := m.id != in.Member || (isSameInstance && leavesClassicProtocol)
 	refused = cmp.Or(checkMemberEpoch(m, in), in.checkRegex(s.regexCounts))
 	if refused == nil && replacesStatic {
 		m = c.replaceStaticConsumer(g, m, in.Member)
@@ -315,7 +316,10 @@ func (m *consumerMember) hasSameMetadata(other *consumerMember) bool {
 }
 
 func equalOptional(a, b *string) bool {
-	return a == nil && b == nil || a != nil && b != nil && *a == *b
+	if a == nil || b == nil {
+		return a == b
+	}
+	return *a == *b
 }
 
 func (m *classicMetadata) equal(other *classicMetadata) bool {

@@ -49,8 +49,9 @@ func checkSync(g *group, in *Sync) kerr.Code {
 	if in.Generation != g.generation {
 		return kerr.IllegalGeneration
 	}
-	if in.ProtocolType != nil && *in.ProtocolType != g.protocolType ||
-		in.Protocol != nil && (g.protocol == nil || *in.Protocol != *g.protocol) {
+	typeDiffers := in.ProtocolType != nil && *in.ProtocolType != g.protocolType
+	protocolDiffers := in.Protocol != nil && !equalOptional(in.Protocol, g.protocol)
+	if typeDiffers || protocolDiffers {
 		return kerr.InconsistentGroupProtocol
 	}
 	switch g.state {

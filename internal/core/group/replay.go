@@ -131,8 +131,10 @@ func (g *group) isClassic() bool { return g.consumer == nil && g.share == nil &&
 
 // isNonClassicWithMembers reports whether the group is a consumer, share or streams group that has members.
 func (g *group) isNonClassicWithMembers() bool {
-	return g.consumer != nil && g.consumer.members.Len() > 0 ||
-		g.share != nil && g.share.members.Len() > 0 || g.streams != nil && g.streams.members.Len() > 0
+	hasConsumers := g.consumer != nil && g.consumer.members.Len() > 0
+	hasShareMembers := g.share != nil && g.share.members.Len() > 0
+	hasStreamsMembers := g.streams != nil && g.streams.members.Len() > 0
+	return hasConsumers || hasShareMembers || hasStreamsMembers
 }
 
 // dropIfNoRecords removes a group from memory if tombstones have deleted all of its records.

@@ -130,8 +130,8 @@ func (p *sharePool) assign(assigned []partitionSet, previous func(member int) pa
 				break
 			}
 			i, ok := slices.BinarySearchFunc(p.partitions, partition, comparePartitions)
-			if !ok || holderCounts[i] == membersPerPartition || count[m] > minQuota || count[m] == minQuota &&
-				extra == 0 {
+			reachedQuota := count[m] > minQuota || (count[m] == minQuota && extra == 0)
+			if !ok || holderCounts[i] == membersPerPartition || reachedQuota {
 				continue
 			}
 			count[m]++

@@ -44,8 +44,10 @@ func (c *Core) onFetch(in IncomingRequest, r *FetchRequest) {
 }
 
 func (c *Core) checkFetch(r *FetchRequest) kerr.Code {
+	hasNegativeField := r.MaxWait < 0 || r.Offset < 0 || r.LastEpoch < 0
+	logIsAheadOfEpoch := r.LastEpoch > r.Epoch && r.From.ID != NoID
 	switch {
-	case r.MaxWait < 0 || r.Offset < 0 || r.LastEpoch < 0 || r.LastEpoch > r.Epoch && r.From.ID != NoID:
+	case hasNegativeField || logIsAheadOfEpoch:
 		return kerr.InvalidRequest
 	case r.From.ID == c.cfg.Self.ID:
 		if r.From.Dir != c.cfg.Self.Dir {

@@ -47,8 +47,11 @@ func (c *Core) isAddressee(k Key) bool {
 }
 
 func (c *Core) checkVote(r *VoteRequest) kerr.Code {
+	hasNegativeField := r.End < 0 || r.LastEpoch < 0
+	// A candidate has raised its epoch beyond its log's. The sender of a pre-vote has not yet.
+	epochIsTooLow := r.LastEpoch > r.Epoch || (r.LastEpoch == r.Epoch && !r.PreVote)
 	switch {
-	case r.End < 0 || r.LastEpoch < 0 || r.LastEpoch > r.Epoch || r.LastEpoch == r.Epoch && !r.PreVote:
+	case hasNegativeField || epochIsTooLow:
 		return kerr.InvalidRequest
 	case r.Epoch < c.epoch:
 		return kerr.FencedLeaderEpoch

@@ -135,13 +135,17 @@ func (c *Core) observeLeader(leader ID, e Epoch, endpoints []Endpoint) {
 		c.fatalDiverged("both node %d and node %d are leaders of this epoch: the %s disagree about the voters",
 			c.leader, leader, c.wording("controllers", "members"))
 	case leader == c.cfg.Self.ID:
-	case len(endpoints) > 0 &&
-		(c.leader == NoID || c.role == Unattached || len(endpoints) > len(c.leaderEndpoints)) &&
-		c.role != Resigned:
+	case len(endpoints) > 0 && c.learnsMoreOfLeader(endpoints) && c.role != Resigned:
 		c.becomeFollower(e, leader, endpoints, fmt.Sprintf("node %d is the leader", leader))
 	case c.leader == NoID:
 		c.becomeUnattached(e, leader, "learned the leader's id, but not its address")
 	}
+}
+
+// learnsMoreOfLeader reports whether the endpoints of this epoch's leader are news: the node knows no leader,
+// is not attached to it, or knows fewer of its endpoints.
+func (c *Core) learnsMoreOfLeader(endpoints []Endpoint) bool {
+	return c.leader == NoID || c.role == Unattached || len(endpoints) > len(c.leaderEndpoints)
 }
 
 func (c *Core) pollUnattached() {

@@ -55,7 +55,11 @@ func (p *Planner) authorizeDeletion(t *Topic, r *TopicResult) bool {
 		name = t.Name
 	}
 	visible := p.Client.Allows(acl.Describe, acl.Topic, name)
-	if visible && t == nil || p.authorize(acl.Topic, name).OK() && (visible || byID) {
+	if visible && t == nil {
+		return true // The client may learn that the topic is missing.
+	}
+	usesHiddenName := !visible && !byID
+	if p.authorize(acl.Topic, name).OK() && !usesHiddenName {
 		return true
 	}
 	r.Failure = Failure{kerr.TopicAuthorizationFailed, acl.DenialMessage(kerr.TopicAuthorizationFailed)}

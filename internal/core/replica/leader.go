@@ -85,8 +85,11 @@ func (f *follower) lostRecords(v *View) bool { return f.LogEnd >= 0 && f.LogEnd 
 // The follower must also have deleted what the leader has, or it would serve those records once elected.
 func (f *follower) eligible(v *View) bool {
 	b := v.Brokers.Broker(f.Replica)
-	return b.Active() && f.leaderStart() >= v.LogStart &&
-		(f.BrokerEpoch == NoBrokerEpoch || b.Epoch == NoBrokerEpoch || f.BrokerEpoch == b.Epoch)
+	if !b.Active() || f.leaderStart() < v.LogStart {
+		return false
+	}
+	epochIsUnknown := f.BrokerEpoch == NoBrokerEpoch || b.Epoch == NoBrokerEpoch
+	return epochIsUnknown || f.BrokerEpoch == b.Epoch
 }
 
 // Leader is the state of a partition's leader during one leader epoch.

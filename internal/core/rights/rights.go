@@ -73,11 +73,15 @@ func (r Right) Check() error {
 // IsTopicName reports whether name has the characters and the length of a topic's name.
 func IsTopicName(name string) bool {
 	const maxLength = 249
-	isIllegal := func(c rune) bool {
-		isAlphanumeric := 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9'
-		return !isAlphanumeric && c != '.' && c != '_' && c != '-'
-	}
+	isIllegal := func(c rune) bool { return !isAlphanumeric(c) && c != '.' && c != '_' && c != '-' }
 	return name != "" && len(name) <= maxLength && !strings.ContainsFunc(name, isIllegal)
+}
+
+// isAlphanumeric reports whether c is an ASCII letter or digit.
+func isAlphanumeric(c rune) bool {
+	isLetter := ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z')
+	isDigit := '0' <= c && c <= '9'
+	return isLetter || isDigit
 }
 
 // LooksLikeRegexp reports whether the name ends like orders-.*, which is hardly meant as the prefix

@@ -428,7 +428,9 @@ func areMalformedAcks(acks []Ack) bool {
 	last := int64(-1)
 	for _, a := range acks {
 		n := a.Last - a.First + 1
-		if a.First < last || n < 1 || len(a.Types) == 0 || len(a.Types) > 1 && int64(len(a.Types)) != n {
+		isOutOfOrder, isEmpty := a.First < last, n < 1
+		typesFitRange := len(a.Types) == 1 || int64(len(a.Types)) == n // one for all offsets, or one for each
+		if isOutOfOrder || isEmpty || !typesFitRange {
 			return true
 		}
 		for _, t := range a.Types {

@@ -48,7 +48,8 @@ func Choose(w Wanted, folders []Candidate) (int, error) {
 	// A folder that turns out to be an older topic's is replaced by an empty log, which hides any other.
 	for i, f := range folders {
 		matters := i == best || !f.Future
-		if f.Err != nil && matters && (len(folders) > 1 || w.AnyDirFailed || f.Future) {
+		mayHideAnother := len(folders) > 1 || w.AnyDirFailed || f.Future
+		if f.Err != nil && matters && mayHideAnother {
 			return NoFolder, fmt.Errorf("cannot tell which folder holds its log: %w", f.Err)
 		}
 	}
@@ -57,7 +58,9 @@ func Choose(w Wanted, folders []Candidate) (int, error) {
 	}
 	found := best != NoFolder && !folders[best].Future
 	unproven := !found || w.lacksID(folders[best])
-	if w.AnyDirFailed && (unproven && !w.IsNew || found && folders[best].Marked) {
+	mayHaveAnotherLog := unproven && !w.IsNew
+	mayHaveMoved := found && folders[best].Marked
+	if w.AnyDirFailed && (mayHaveAnotherLog || mayHaveMoved) {
 		return NoFolder, errMayBeOffline
 	}
 	return best, nil

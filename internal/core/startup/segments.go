@@ -137,12 +137,14 @@ func (pl *planner) checkEnd(r *replica, f folder, source *Dir) {
 		return fmt.Sprintf("offsets %d to %d are missing at the end, according to %s", end, reached-1, evidence)
 	}
 	orphan, _ := slices.BinarySearch(f.OrphanIndexes, f.End())
+	lostAllSegments := len(f.Segments) == 0 && listed
+	crashedInThisBoot := !source.Clean && source.SameBoot
 	switch {
 	case f.ResetInterrupted:
 		pl.markInDoubt(tp) // The broker itself was discarding these records.
 	case proven: // New records would take the offsets, so that the missing files could never be put back.
 		pl.reportLoss(r, f.Path, missing(), "Restore the partition's files.")
-	case len(f.Segments) == 0 && listed && (!source.Clean && source.SameBoot || r.wasOffline):
+	case lostAllSegments && (crashedInThisBoot || r.wasOffline):
 		pl.reportLoss(r, f.Path, "the partition's segments are missing", "Restore the partition's files.")
 	case end < reached:
 		pl.markInDoubt(tp)

@@ -18,13 +18,20 @@ func wordSum(text string) string {
 	var sum, word uint64
 	for i := range len(text) {
 		c := text[i]
-		if 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' {
+		if isAlphanumeric(c) {
 			word = (word ^ uint64(c)) * prime
 		} else {
 			sum, word = sum+word*word, 0 // Without the square, words could swap letters unnoticed.
 		}
 	}
 	return string(binary.BigEndian.AppendUint64(nil, sum+word*word))
+}
+
+// isAlphanumeric reports whether c is an ASCII letter or digit.
+func isAlphanumeric(c byte) bool {
+	isLetter := ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z')
+	isDigit := '0' <= c && c <= '9'
+	return isLetter || isDigit
 }
 
 // respelledInContext is sameInContext for a version that spells the candidate's schema otherwise.
@@ -65,7 +72,9 @@ func (s *State) findRespelled(p Parser, c *candidate, versions []*Version) (*Ver
 func (s *State) importedBody(p Parser, r Request) (schemalog.Body, error) {
 	known := first(s.WithID(r.ID, r.Subject))
 	retired, isRetired := s.retired.Get(indexKey(contextOf(r.Subject), r.ID))
-	if known != nil && known.Equal(&r.Body) || known == nil && (!isRetired || retired.Matches(&r.Body)) {
+	isSameText := known != nil && known.Equal(&r.Body)
+	isFreeForText := known == nil && (!isRetired || retired.Matches(&r.Body))
+	if isSameText || isFreeForText {
 		return r.Body, nil
 	}
 	c, err := s.parse(p, r)

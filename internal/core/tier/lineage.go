@@ -75,11 +75,19 @@ func (l *Lineage) SpanAt(o batch.Offset) (best Span, found bool) {
 		if span.To <= o {
 			continue
 		}
-		if !found || span.Whole() && !best.Whole() || span.Whole() == best.Whole() && span.To > best.To {
+		if !found || span.isBetterThan(best) {
 			best, found = span, true
 		}
 	}
 	return best, found
+}
+
+// isBetterThan compares spans that begin at the same offset. A whole one is better, and then a longer one.
+func (s Span) isBetterThan(other Span) bool {
+	if s.Whole() != other.Whole() {
+		return s.Whole()
+	}
+	return s.To > other.To
 }
 
 // Spans iterates over spans that do not overlap, from offset o on. It skips offsets that no segment has.

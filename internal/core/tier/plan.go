@@ -18,8 +18,10 @@ func (l Limits) TooOld(s *Segment, nowMs int64) bool { return l.Ms >= 0 && nowMs
 // that of its newest record, and bytesAfter is the size of the log behind it.
 func CopyDue(lag Limits, ageMs, bytesAfter int64) bool {
 	const futureTimestamp = 0 // Such a segment would otherwise hold up all later ones.
-	return lag.Ms < 0 && lag.Bytes < 0 || lag.Ms >= 0 && (ageMs >= lag.Ms || ageMs < futureTimestamp) ||
-		lag.Bytes >= 0 && bytesAfter >= lag.Bytes
+	hasNoLag := lag.Ms < 0 && lag.Bytes < 0
+	dueByAge := lag.Ms >= 0 && (ageMs >= lag.Ms || ageMs < futureTimestamp)
+	dueBySize := lag.Bytes >= 0 && bytesAfter >= lag.Bytes
+	return hasNoLag || dueByAge || dueBySize
 }
 
 // RetainedStart returns the log start after retention has expired the oldest remote segments. uncopiedBytes

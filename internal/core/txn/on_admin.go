@@ -37,8 +37,11 @@ func (c *Core) onList(in *List) Output {
 // matches applies the filters. As in Apache Kafka, the duration counts from the start of the last
 // transaction, even if that has ended, and an id without a transaction counts as very old.
 func (in *List) matches(id string, s *txnState, now int64) bool {
-	return (in.States == nil || slices.Contains(in.States, s.status)) &&
-		(in.ProducerIDs == nil || slices.Contains(in.ProducerIDs, s.producerID)) &&
-		(in.LongerThan < 0 || now-s.startTime > in.LongerThan.Milliseconds()) &&
-		(in.Match == nil || in.Match(id))
+	stateMatches := in.States == nil || slices.Contains(in.States, s.status)
+	durationMatches := in.LongerThan < 0 || now-s.startTime > in.LongerThan.Milliseconds()
+	if !stateMatches || !durationMatches {
+		return false
+	}
+	producerMatches := in.ProducerIDs == nil || slices.Contains(in.ProducerIDs, s.producerID)
+	return producerMatches && (in.Match == nil || in.Match(id))
 }

@@ -74,16 +74,17 @@ func (s *txnState) needsNewProducerID(in *Init) bool {
 	idle := !s.isPreparing() && !s.isOngoing()
 	// The client was fenced with the reserved epoch, which it cannot be given.
 	fenced := in.Epoch == s.lastEpoch && s.epoch > maxClientEpoch
-	return idle && s.isEpochExhausted() && s.acceptsProducer(in) &&
-		(in.ProducerID == -1 || in.Epoch == s.epoch || fenced)
+	needsNextEpoch := in.ProducerID == -1 || in.Epoch == s.epoch || fenced
+	return idle && s.isEpochExhausted() && s.acceptsProducer(in) && needsNextEpoch
 }
 
 // acceptsProducer reports whether the request's producer id is valid for the transactional id. The client may
 // have none or the current one. It may also have the previous one with an exhausted epoch, if the reply with
 // the new id was lost.
 func (s *txnState) acceptsProducer(in *Init) bool {
-	return in.ProducerID == -1 || s.epoch < 0 || in.ProducerID == s.producerID ||
-		in.ProducerID == s.previousID && in.Epoch >= maxClientEpoch
+	eitherIsNew := in.ProducerID == -1 || s.epoch < 0
+	missedNewID := in.ProducerID == s.previousID && in.Epoch >= maxClientEpoch
+	return eitherIsNew || in.ProducerID == s.producerID || missedNewID
 }
 
 // planInit returns the next state of the transactional id. If it returns both a state and an error, the state

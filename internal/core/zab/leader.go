@@ -103,7 +103,8 @@ func (l *leader) peerWithID(id ServerID) *peer {
 func (l *leader) selfAnd(condition func(*peer) bool) func(ServerID) bool {
 	return func(id ServerID) bool {
 		p := l.peerWithID(id)
-		return id == l.cfg.ID || p != nil && (!p.observer || l.step < stepServing) && condition(p)
+		isCounted := p != nil && (!p.observer || l.step < stepServing)
+		return id == l.cfg.ID || (isCounted && condition(p))
 	}
 }
 

@@ -29,7 +29,10 @@ func ValidPath(path string) bool {
 }
 
 func invalidInPath(c rune) bool {
-	return c < 0x20 || c >= 0x7f && c <= 0x9f || c >= 0xd800 && c <= 0xf8ff || c >= 0xfff0
+	isControl := c < 0x20 || (c >= 0x7f && c <= 0x9f)
+	isSurrogateOrPrivate := c >= 0xd800 && c <= 0xf8ff
+	isSpecialOrSupplementary := c >= 0xfff0
+	return isControl || isSurrogateOrPrivate || isSpecialOrSupplementary
 }
 
 // canSplitPath reports whether path has a slash and no NUL. That is the only check before a request's parent
