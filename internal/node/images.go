@@ -70,7 +70,8 @@ func (n *kraftNode) applyImage(img *meta.Image, d *meta.Delta) error {
 	// defers the registration of a restarted broker until it has heard from other brokers.
 	own := meta.ConfigResource{Kind: meta.ConfigBroker, Name: strconv.Itoa(int(n.cfg.NodeID))}
 	_, reconfigured := d.Configs[own]
-	if !first && (len(d.Brokers) > 0 || reconfigured || d.Features || newController) {
+	needsHeartbeat := len(d.Brokers) > 0 || reconfigured || d.Features || newController
+	if !first && needsHeartbeat {
 		n.life.HeartbeatNow()
 	}
 	return nil

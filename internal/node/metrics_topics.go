@@ -30,8 +30,13 @@ func (n *Node) scraper(ctx context.Context) *access.User {
 func (n *Node) registerTopics(queries *kafkaquery.Pool) {
 	detail, log := n.cfg.String(setting.KaldaMetricsDetail), obs.RateLimited(n.logs.Named("console"))
 	n.reg.Hide = func(ctx context.Context, label, value string) bool { // for share groups and clients' metrics
-		return label == "topic" && !n.scraper(ctx).SeesTopic(value) ||
-			(label == "group" || label == "group_id") && !n.scraper(ctx).SeesGroup(value)
+		switch label {
+		case "topic":
+			return !n.scraper(ctx).SeesTopic(value)
+		case "group", "group_id":
+			return !n.scraper(ctx).SeesGroup(value)
+		}
+		return false
 	}
 	n.reg.Stream(func(ctx context.Context, w *obs.TextWriter) {
 		user := n.scraper(ctx)

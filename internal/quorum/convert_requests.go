@@ -24,7 +24,8 @@ func (d *requestDecoder) checkClusterID(id *string) {
 
 // checkPartition checks that the request names only partition 0 of the metadata topic.
 func (d *requestDecoder) checkPartition(topics, partitions int, name string, partition int32) {
-	if (topics != 1 || partitions != 1 || name != topicName || partition != 0) && d.err == kerr.None {
+	namesOnlyMetadata := topics == 1 && partitions == 1 && name == topicName && partition == 0
+	if !namesOnlyMetadata && d.err == kerr.None {
 		d.err = kerr.InvalidRequest
 	}
 }

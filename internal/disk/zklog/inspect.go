@@ -279,9 +279,9 @@ func (in *inspection) replay(r Restorer) error {
 		in.manifest.add(e.Zxid)
 	}
 	in.tornTails = reader.tornTails
+	mayEndAnywhere := in.store.opts.ServerRunning && len(reader.unopenedFiles) == 0 && len(in.required) == 0
 	switch err := reader.Err(); {
-	case in.store.opts.ServerRunning && len(reader.unopenedFiles) == 0 && len(in.required) == 0 &&
-		(err == nil || errors.Is(err, ErrCorrupt)):
+	case mayEndAnywhere && (err == nil || errors.Is(err, ErrCorrupt)):
 		return nil
 	case errors.Is(err, ErrCorrupt):
 		return fmt.Errorf("%w; %s%s", err, restoreAdvice, in.acceptLossAdvice(reader.currentFile.path))

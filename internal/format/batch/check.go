@@ -236,12 +236,17 @@ func (l *recordLimits) scan(b []byte, count int32) (t scanResult, ok bool) {
 			}
 			t.consecutive = false
 		}
-		if (ts < l.low || ts > l.high) && ts != -1 || key < 0 && l.requireKeys {
+		if l.refusesTimestamp(ts) || (key < 0 && l.requireKeys) {
 			t.invalidRecords = true
 		}
 		p = end
 	}
 	return t, p == len(b)
+}
+
+// refusesTimestamp reports whether a record has a timestamp, and that is outside the limits.
+func (l *recordLimits) refusesTimestamp(ts int64) bool {
+	return (ts < l.low || ts > l.high) && ts != -1
 }
 
 // skipHeaders returns the position after n record headers, or -1 if b does not hold that many valid ones.

@@ -49,8 +49,11 @@ func SplitBlocks(s *Segment, offsetIndex []byte, blockSize int64) []Block {
 
 func checkBlocks(blocks []Block, size int64) error {
 	for i, b := range blocks {
-		if b.Position >= size || i == 0 && b.Position != 0 ||
-			i > 0 && (b.Position <= blocks[i-1].Position || b.Offset <= blocks[i-1].Offset) {
+		inOrder := b.Position == 0
+		if i > 0 {
+			inOrder = b.Position > blocks[i-1].Position && b.Offset > blocks[i-1].Offset
+		}
+		if b.Position >= size || !inOrder {
 			return fmt.Errorf("%w: block %d of the manifest is out of order", ErrCorrupt, i)
 		}
 	}

@@ -48,10 +48,17 @@ func isSoftwareName(s string) bool {
 	for i := range len(s) {
 		c := s[i]
 		inner := i > 0 && i < len(s)-1
-		alnum := c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9'
-		if !alnum && !(inner && (c == '-' || c == '.')) {
+		isSeparator := inner && (c == '-' || c == '.')
+		if !isAlphanumeric(c) && !isSeparator {
 			return false
 		}
 	}
 	return s != ""
+}
+
+// isAlphanumeric reports whether c is an ASCII letter or digit.
+func isAlphanumeric(c byte) bool {
+	isLetter := ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z')
+	isDigit := '0' <= c && c <= '9'
+	return isLetter || isDigit
 }

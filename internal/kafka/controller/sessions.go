@@ -201,7 +201,8 @@ func (c *Controller) mayReplace(old, next *meta.Broker, arrived, now time.Time) 
 	// machine was cloned. So a broker that is known to be serving keeps its registration.
 	_, lost := c.lossOf(old)
 	lost = lost && !c.Inbound.Heartbeating(old.ID)
-	return c.cfg.FastFailover && (lost || old.Fenced || !s.confirmed) && sameInstallation(old, next) &&
+	isServing := !lost && !old.Fenced && s.confirmed
+	return c.cfg.FastFailover && !isServing && sameInstallation(old, next) &&
 		!c.mustFenceOthersFirst(old.ID, now)
 }
 

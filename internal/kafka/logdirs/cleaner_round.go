@@ -264,11 +264,16 @@ func (r *round) slowestReplicaOffset() batch.Offset {
 // must end.
 func (r *round) throttle(n int) error {
 	pause := r.cleaner.limiter.delay(n, r.settings.bytesPerSecond, time.Now())
-	if pause > 0 && !clock.Sleep(r.cleaner.set.stop, pause) ||
-		r.cleaner.set.stopped() || !r.p.Config().Log.Compact || r.cleaner.set.moves.lookup(r.p) != nil {
+	interrupted := pause > 0 && !clock.Sleep(r.cleaner.set.stop, pause)
+	if interrupted || r.mustEnd() {
 		return errStopped
 	}
 	return nil
+}
+
+// mustEnd reports whether the broker is stopping, the topic is no longer compacted or the log is moving.
+func (r *round) mustEnd() bool {
+	return r.cleaner.set.stopped() || !r.p.Config().Log.Compact || r.cleaner.set.moves.lookup(r.p) != nil
 }
 
 // checkConfig returns errStopped if the topic's configuration now keeps records that the round may remove.

@@ -95,7 +95,9 @@ func (b *block) matchesMetadata(s *tiering.Segment, blocks []tiering.Block, i in
 		if k > 0 && ref.Base != b.batches[k-1].Last+1 || ref.Epoch != tier.EpochAt(s.Epochs, ref.Base) {
 			return false
 		}
-		anchored = anchored || i == 0 && ref.Base == s.Start || i > 0 && ref.Last == blocks[i].Offset
+		beginsSegment := i == 0 && ref.Base == s.Start
+		matchesIndex := i > 0 && ref.Last == blocks[i].Offset
+		anchored = anchored || beginsSegment || matchesIndex
 	}
 	return anchored
 }
@@ -172,8 +174,12 @@ func (b *block) visit(span tier.Span, fn func(batchRef, []byte) (more bool)) (do
 
 // countFitting returns how many of the batches end before bound and fit into the read's size limit.
 func countFitting(batches []batchRef, r *partition.RemoteRead, bound batch.Offset) (n int) {
-	for n < len(batches) && batches[n].Last < bound &&
-		(batches[n].end()-batches[0].pos <= r.MaxBytes || n == 0 && r.MinOne) {
+	for n < len(batches) && batches[n].Last < bound {
+		fits := batches[n].end()-batches[0].pos <= r.MaxBytes
+		mayExceedLimit := n == 0 && r.MinOne
+		if !fits && !mayExceedLimit {
+			break
+		}
 		n++
 	}
 	return n

@@ -35,8 +35,8 @@ func (t *Tier) Restore(p *partition.Partition, leaderEpoch int32, source meta.No
 
 func (t *Tier) restore(r *replica, leaderEpoch int32, source meta.NodeID) error {
 	role := r.Role()
-	if role.LeaderEpoch != leaderEpoch || source == t.self || !role.Following && !role.CatchingUp ||
-		!r.Config().Tiering.Enabled {
+	copiesFromSource := source != t.self && (role.Following || role.CatchingUp)
+	if role.LeaderEpoch != leaderEpoch || !copiesFromSource || !r.Config().Tiering.Enabled {
 		return nil
 	}
 	askAs := int32(t.self)

@@ -283,8 +283,12 @@ func (h *History) Compare(image *meta.Image, self meta.NodeID, nextProducerID in
 	for _, f := range folders {
 		p := image.TopicByID(f.TopicID).Partition(f.Partition)
 		// A negative partition epoch stands for a state znode that is absent or malformed.
-		if p == nil || p.PartitionEpoch < 0 || int32(f.LastEpoch) <= p.LeaderEpoch ||
-			!h.zooKeeper && !slices.Contains(p.Replicas, self) {
+		if p == nil || p.PartitionEpoch < 0 {
+			continue
+		}
+		isAhead := int32(f.LastEpoch) > p.LeaderEpoch
+		isAssignedElsewhere := !h.zooKeeper && !slices.Contains(p.Replicas, self)
+		if !isAhead || isAssignedElsewhere {
 			continue
 		}
 		if epoch := int32(survey.ConfirmedEpoch(h.fs, f)); epoch > p.LeaderEpoch {

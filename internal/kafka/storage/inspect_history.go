@@ -93,8 +93,9 @@ func (in *Inspection) acceptRollback() error {
 func (in *Inspection) forgetLostHistory() {
 	// A broker's copy of the metadata log must not be continued with a different history. The copy belongs to
 	// the lost history or, if no recorded position kept the last run from fetching, to the one that was refused.
-	if in.seen.Rollback != "" && (in.seen.Accepted || in.seen.Offset == 0) &&
-		!in.node.ZooKeeper && !in.node.Controller {
+	copyHasOtherHistory := in.seen.Rollback != "" && (in.seen.Accepted || in.seen.Offset == 0)
+	isKRaftBrokerOnly := !in.node.ZooKeeper && !in.node.Controller
+	if copyHasOtherHistory && isKRaftBrokerOnly {
 		d := in.metadataDirectory()
 		d.refetchMetadata = d.MetadataLog != nil
 		d.discardMetadata = !in.seen.Accepted && in.hasStrayMetadata()

@@ -32,8 +32,18 @@ func IsWord(w string) bool {
 // allows applies the whitelist. zkServer.sh needs srvr, and read-only clients need isro, whatever it says.
 func (a *Admin) allows(word string) bool {
 	listed := a.config.List(zksetting.FourLetterWordCommandsWhitelist)
-	return slices.Contains(listed, word) || slices.Contains(listed, "*") || word == "srvr" ||
-		word == "isro" && a.config.Bool(zksetting.ReadOnlyModeEnabled) || word == "hlth" && a.impliesHealth()
+	if slices.Contains(listed, word) || slices.Contains(listed, "*") {
+		return true
+	}
+	switch word {
+	case "srvr":
+		return true
+	case "isro":
+		return a.config.Bool(zksetting.ReadOnlyModeEnabled)
+	case "hlth":
+		return a.impliesHealth()
+	}
+	return false
 }
 
 // AnswerWord writes the answer to a four-letter word. rest is what the client sends after the word.

@@ -92,9 +92,9 @@ func (q *Manager) HasRequestQuota() bool { return q.limits.Load().HasKind(quota.
 // AddPartitionsToTxn is such a request since version 4 (KIP-890).
 func isInterBroker(r *wire.Request) bool {
 	key := kmsg.Key(r.Key)
-	return key == kmsg.WriteTxnMarkers || key == kmsg.AlterPartition ||
-		key == kmsg.AddPartitionsToTxn && r.Version >= 4 ||
-		key >= kmsg.InitializeShareGroupState && key <= kmsg.ReadShareGroupStateSummary
+	isForTransactions := key == kmsg.WriteTxnMarkers || (key == kmsg.AddPartitionsToTxn && r.Version >= 4)
+	isForShareState := key >= kmsg.InitializeShareGroupState && key <= kmsg.ReadShareGroupStateSummary
+	return isForTransactions || isForShareState || key == kmsg.AlterPartition
 }
 
 // RecordRequestTime charges the time spent on a request to the client's request_percentage quota, and returns

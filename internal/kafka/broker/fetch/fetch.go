@@ -226,8 +226,12 @@ func (q *fetch) isSatisfied() bool {
 	if q.waitsForRemote() {
 		return q.replyNow
 	}
-	return q.maxWait <= 0 || q.totalBytes >= q.minBytes || q.replyNow ||
-		len(q.partitions) == 0 && (q.session == nil || q.session.Len() == 0)
+	return q.maxWait <= 0 || q.totalBytes >= q.minBytes || q.replyNow || q.hasNoPartitions()
+}
+
+// hasNoPartitions reports whether neither the request nor its session has a partition to wait for.
+func (q *fetch) hasNoPartitions() bool {
+	return len(q.partitions) == 0 && (q.session == nil || q.session.Len() == 0)
 }
 
 // park registers the fetch as a waiter on its partitions. It checks for changes only after that, so that no
@@ -262,8 +266,11 @@ func (q *fetch) changedSinceRead(f *fetchPartition) bool {
 		// Appends do not affect a read from remote storage.
 		return f.hosted.Fetches.RemoteChangeCount() != f.result.remoteChangeCount || f.hosted.Role() != f.role
 	}
-	return q.readBound(f) != f.bound || f.hosted.Role() != f.role || q.logStartOf(f) != f.result.logStart ||
-		q.b.Env.FollowerReads && f.hosted.HW() != f.result.hw
+	if q.readBound(f) != f.bound || f.hosted.Role() != f.role {
+		return true
+	}
+	logStartMoved := q.logStartOf(f) != f.result.logStart
+	return logStartMoved || (q.b.Env.FollowerReads && f.hosted.HW() != f.result.hw)
 }
 
 // unpark undoes park, and marks the partitions that the next read may skip. The answers to followers and to
@@ -337,11 +344,17 @@ func (q *fetch) read() {
 		if q.convertedLimitReached {
 			bytesLeft = 0
 		}
-		q.replyNow = q.replyNow || f.result.code != kerr.None && !f.result.awaitsRemote || f.result.diverging ||
-			f.result.preferredReplica >= 0 || q.hasNewOffsetsForFollower(f)
+		q.replyNow = q.replyNow || f.result.endsWait() || q.hasNewOffsetsForFollower(f)
 	}
 	q.isReread = true
 	q.wakeups.Resume()
+}
+
+// endsWait reports whether the client must act on the result before it can get records: the read has failed,
+// the client's log diverges, or the client is sent to another replica.
+func (r *readResult) endsWait() bool {
+	failed := r.code != kerr.None && !r.awaitsRemote
+	return failed || r.diverging || r.preferredReplica >= 0
 }
 
 // releaseRecords releases the files and buffers of the last read.
@@ -431,15 +444,22 @@ func (q *fetch) checkRole(f *fetchPartition) kerr.Code {
 	case r.Leading, q.replicaID == peerlog.DebugReplica, q.fromOtherReplica(f):
 		allowed = true
 	default:
-		// A consumer reads from a follower. If the fetch offset is beyond the follower's log end, the answer is
-		// NOT_LEADER_OR_FOLLOWER, because OFFSET_OUT_OF_RANGE could make the consumer reset its offset.
-		allowed = q.version >= followerReadsSince && r.Following && f.offset <= f.hosted.LEO() &&
-			(r.InISR(q.b.NodeID) || q.readsByRack() && f.offset >= f.hosted.LogStart())
+		allowed = q.mayReadFromFollower(f)
 	}
 	if !allowed {
 		return kerr.NotLeaderOrFollower
 	}
 	return kerr.None
+}
+
+// mayReadFromFollower reports whether a replica that does not lead may serve a consumer. If the fetch offset
+// is beyond the follower's log end, the answer is NOT_LEADER_OR_FOLLOWER, because OFFSET_OUT_OF_RANGE could
+// make the consumer reset its offset.
+func (q *fetch) mayReadFromFollower(f *fetchPartition) bool {
+	if q.version < followerReadsSince || !f.role.Following || f.offset > f.hosted.LEO() {
+		return false
+	}
+	return f.role.InISR(q.b.NodeID) || (q.readsByRack() && f.offset >= f.hosted.LogStart())
 }
 
 // readPartition reads at most bytesLeft bytes. If minOne is set, it reads the first batch even if that batch
@@ -454,7 +474,9 @@ func (q *fetch) readPartition(f *fetchPartition, bytesLeft int, minOne bool) {
 		f.result.code = kerr.NotLeaderOrFollower
 		return
 	}
-	if q.prepareRead(f) && f.offset < f.bound && (bytesLeft > 0 || minOne) && !q.isFollowerThrottled(f) {
+	hasRecords := q.prepareRead(f) && f.offset < f.bound
+	hasRoom := bytesLeft > 0 || minOne
+	if hasRecords && hasRoom && !q.isFollowerThrottled(f) {
 		switch limit := min(bytesLeft, int(f.maxBytes)); {
 		case q.version < recordBatchesSince:
 			q.readConverted(f, limit, minOne)

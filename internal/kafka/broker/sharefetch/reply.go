@@ -83,8 +83,9 @@ func (f *shareFetch) traceResults(r *wire.Request, parts []*shareFetchPartition)
 func (f *shareFetch) replyPartitions() []*shareFetchPartition {
 	var parts []*shareFetchPartition
 	for _, p := range f.partitions {
-		if p.hasAcks || p.code != kerr.None || len(p.acquired) > 0 || p.wantsRecords &&
-			f.req.ShareSessionEpoch == sharepartition.InitialEpoch {
+		hasNews := p.hasAcks || p.code != kerr.None || len(p.acquired) > 0
+		opensSession := p.wantsRecords && f.req.ShareSessionEpoch == sharepartition.InitialEpoch
+		if hasNews || opensSession {
 			parts = append(parts, p)
 		}
 	}
@@ -120,7 +121,8 @@ func (f *shareFetch) appendPartition(
 	b = append(b, 0)
 	n := p.slice.Len()
 	o.B = wirecodec.AppendLength(b, n, true)
-	if n > serving.MaxCopiedRange && p.slice.File() != nil || n > 0 && !mayCopy && p.slice.File() != nil {
+	avoidsCopy := n > serving.MaxCopiedRange || (n > 0 && !mayCopy)
+	if avoidsCopy && p.slice.File() != nil {
 		serving.AppendFileRange(o, p.slice, false)
 		p.slice = seglog.Slice{}
 	} else if n > 0 {

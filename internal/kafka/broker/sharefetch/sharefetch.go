@@ -285,8 +285,8 @@ func (f *shareFetch) isSatisfied() bool {
 	for _, p := range f.partitions {
 		wantsRecords = wantsRecords || p.wantsRecords
 	}
-	return !wantsRecords || f.totalBytes >= int(max(f.req.MinBytes, 1)) || f.hasBacklog && f.totalBytes > 0 ||
-		!time.Now().Before(f.deadline)
+	hasEnough := f.totalBytes >= int(max(f.req.MinBytes, 1)) || (f.hasBacklog && f.totalBytes > 0)
+	return !wantsRecords || hasEnough || !time.Now().Before(f.deadline)
 }
 
 // read reads the records that are available to the group, without acquiring them.
@@ -366,15 +366,20 @@ func (f *shareFetch) park() bool {
 	}
 	isolation := partition.ConsumerIsolation(f.config.ReadCommitted)
 	for _, p := range f.partitions {
-		if p.wantsRecords && p.state != nil && (p.state.Version() != p.stateVersion ||
-			p.state.Replica().Bound(isolation) != p.bound ||
-			p.state.Replica().Fetches.RemoteChangeCount() != p.remoteChangeCount) {
+		if p.wantsRecords && p.state != nil && p.changedSinceRead(isolation) {
 			f.unpark()
 			return false
 		}
 	}
 	f.b.Metrics.ParkedShareFetch.Add(1)
 	return true
+}
+
+// changedSinceRead reports whether another read may find more records. p.state must not be nil.
+func (p *shareFetchPartition) changedSinceRead(isolation partition.Isolation) bool {
+	return p.state.Version() != p.stateVersion ||
+		p.state.Replica().Bound(isolation) != p.bound ||
+		p.state.Replica().Fetches.RemoteChangeCount() != p.remoteChangeCount
 }
 
 func (f *shareFetch) unpark() {

@@ -129,8 +129,17 @@ func (m *Member) countsAsOffline(p *partition.Partition) bool {
 	r = cmp.Or(p.Roles.Deferred(), r) // The controller expects the answer for the state that it has sent.
 	damaged := p.UnfitForRole() || p.HasLocalDamage()
 	canHandOver := r.Leading && len(r.ISR) > 1
-	return p.Offline() || p.Config().Tiering.Unavailable || damaged && canHandOver ||
-		m.onDegradedDisk(p) && (canHandOver && !memberBehind || !r.InISR(m.id))
+	if p.Offline() || p.Config().Tiering.Unavailable {
+		return true
+	}
+	if damaged && canHandOver {
+		return true
+	}
+	if !m.onDegradedDisk(p) {
+		return false
+	}
+	canHandOverAtOnce := canHandOver && !memberBehind
+	return canHandOverAtOnce || !r.InISR(m.id)
 }
 
 // onDegradedDisk reports whether a replica is on a stalled or full disk. If so, it sets sawDegradedDisk, so
