@@ -169,7 +169,9 @@ func checkPath(znode string, maxBytes int) error {
 // isForbiddenInPath covers the characters for which callers expect zk.ErrInvalidPath, and invalid UTF-8. The
 // server refuses a few more, with zk.ErrBadArguments.
 func isForbiddenInPath(r rune) bool {
-	return unicode.IsControl(r) || r >= 0xf000 && r <= 0xf8ff || r >= 0xfff0 && r < 0xffff
+	isPrivateUse := r >= 0xf000 && r <= 0xf8ff
+	isSpecial := r >= 0xfff0 && r < 0xffff
+	return unicode.IsControl(r) || isPrivateUse || isSpecial
 }
 
 func (op operation) wrap(err error) error {

@@ -169,13 +169,20 @@ func (t *tree) takeMiscounted(unread map[string]int) (dirs []string) {
 func (t *tree) takeChanges() (changes []Change) {
 	for _, name := range slices.Sorted(maps.Keys(t.reported)) {
 		old, now := t.reported[name], t.lookUp(name)
-		isSame := old == now || old != nil && now != nil && old.Stat == now.Stat && bytes.Equal(old.Data, now.Data)
-		if !isSame {
+		if !isSameZnode(old, now) {
 			changes = append(changes, Change{Path: name, Old: old, New: now})
 		}
 	}
 	t.reported = map[string]*Znode{}
 	return changes
+}
+
+// isSameZnode reports whether a and b have the same stat and data, or are both nil.
+func isSameZnode(a, b *Znode) bool {
+	if a == b {
+		return true
+	}
+	return a != nil && b != nil && a.Stat == b.Stat && bytes.Equal(a.Data, b.Data)
 }
 
 type treeSize struct{ znodes, bytes int }

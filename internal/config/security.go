@@ -264,7 +264,9 @@ func isKnownOutsideTables(name string) bool {
 			return true
 		}
 	}
-	return strings.HasPrefix(name, "config.providers.") || name == "authorizer.zookeeper.url" ||
-		name == keyBrokerDownConversion ||
-		strings.HasPrefix(name, "zookeeper.ssl.") && strings.HasSuffix(name, "Store.passwordPath")
+	isProviderKey := strings.HasPrefix(name, "config.providers.")
+	isPasswordPath := strings.HasPrefix(name, "zookeeper.ssl.") &&
+		strings.HasSuffix(name, "Store.passwordPath")
+	isOtherKnownKey := name == "authorizer.zookeeper.url" || name == keyBrokerDownConversion
+	return isProviderKey || isPasswordPath || isOtherKnownKey
 }

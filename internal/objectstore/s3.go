@@ -52,8 +52,7 @@ func OpenS3(cfg *config.RemoteStore) (Store, error) {
 	if cfg.Endpoint != "" {
 		var err error
 		endpoint, err = url.Parse(cfg.Endpoint)
-		if err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" || endpoint.Host == "" ||
-			len(endpoint.Path) > 1 || endpoint.User != nil {
+		if err != nil || !isHTTPOrigin(endpoint) {
 			return nil, errors.New("the S3 endpoint must have the form http://HOST:PORT or https://HOST:PORT")
 		}
 	}
@@ -82,6 +81,12 @@ func OpenS3(cfg *config.RemoteStore) (Store, error) {
 		return nil, err
 	}
 	return s, nil
+}
+
+// isHTTPOrigin reports whether u names an HTTP or HTTPS server, without a path or a user.
+func isHTTPOrigin(u *url.URL) bool {
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	return isHTTP && u.Host != "" && len(u.Path) <= 1 && u.User == nil
 }
 
 // hostIn returns the host that the library is given for a region.

@@ -62,8 +62,9 @@ func (k *Key) Clean(value string) (cleaned, warning string) {
 func (k *Key) IsPath() bool { return k.Valid == "path" || k.Valid == "path+" }
 
 func (k *Key) isFreeText() bool {
-	return k.Type == Password || k.Type == Str && (k.Valid == "" || k.Valid == "nonempty") ||
-		k.Type == List && strings.HasSuffix(k.Name, ".rules")
+	isFreeString := k.Type == Str && (k.Valid == "" || k.Valid == "nonempty")
+	isRuleList := k.Type == List && strings.HasSuffix(k.Name, ".rules")
+	return k.Type == Password || isFreeString || isRuleList
 }
 
 // ChoosePaths decides which paths a setting names. A value with a trailing comment, quotes or non-ASCII

@@ -45,8 +45,9 @@ func (p Providers) ResolveSecret(value string) (string, error) {
 	names := append(ParseList(p.nameSetting("config.providers")), "env", "file", "dir", "directory")
 	return resolve(value, p.lookup, func(reference string) bool {
 		name, rest, qualified := strings.Cut(reference, ":")
-		return qualified && !strings.ContainsAny(rest, `"=`) && // Without its "}", it includes the next option.
-			(slices.Contains(names, name) || p["config.providers."+name+".class"] != "" || filepath.IsAbs(rest))
+		includesNextOption := strings.ContainsAny(rest, `"=`) // as it does if its own "}" is missing
+		namesProvider := slices.Contains(names, name) || p["config.providers."+name+".class"] != ""
+		return qualified && !includesNextOption && (namesProvider || filepath.IsAbs(rest))
 	})
 }
 

@@ -65,10 +65,17 @@ func (f SecretFilter) Apply(path string, entries []textfile.Property) ([]textfil
 		if reason != "" {
 			warnings = append(warnings, (&textfile.Error{Path: path, Line: p.Line, Reason: reason}).Error())
 		}
-		afterSecret = reason != "" || k != nil && k.Type == Password ||
-			k == nil && secretKeyName().MatchString(p.Key)
+		afterSecret = reason != "" || isSecretEntry(k, p.Key)
 	}
 	return kept, warnings
+}
+
+// isSecretEntry reports whether an entry is meant to hold a secret. k is nil if the entry's key is unknown.
+func isSecretEntry(k *Key, name string) bool {
+	if k == nil {
+		return secretKeyName().MatchString(name)
+	}
+	return k.Type == Password
 }
 
 // mayHoldSecret reports whether the name of an unknown key is unsafe to show.

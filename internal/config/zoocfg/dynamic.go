@@ -115,12 +115,23 @@ func PointToDynamicFile(static []byte, dynamicPath string, self Server) ([]byte,
 	}
 	lines := strings.SplitAfter(strings.TrimSuffix(text, "\n")+"\n", "\n")
 	for _, p := range properties {
-		drop := isMemberKey(p.Key) || p.Key == "peerType" || p.Key == "dynamicConfigFile" ||
-			self.ClientAddr != "" && (p.Key == "clientPort" || p.Key == "clientPortAddress") ||
-			self.SecureAddr != "" && (p.Key == "secureClientPort" || p.Key == "secureClientPortAddress")
+		drop := isReplacedByDynamicFile(p.Key, self)
 		for i := p.Line - 1; drop && i < len(lines); i++ {
 			drop, lines[i] = strings.HasSuffix(lines[i], "\\\n"), ""
 		}
 	}
 	return []byte(strings.Join(lines, "") + "dynamicConfigFile=" + textfile.Escape(dynamicPath) + "\n"), nil
+}
+
+// isReplacedByDynamicFile reports whether PointToDynamicFile removes a key from the zoo.cfg of server self.
+func isReplacedByDynamicFile(key string, self Server) bool {
+	switch key {
+	case "peerType", "dynamicConfigFile":
+		return true
+	case "clientPort", "clientPortAddress":
+		return self.ClientAddr != ""
+	case "secureClientPort", "secureClientPortAddress":
+		return self.SecureAddr != ""
+	}
+	return isMemberKey(key)
 }

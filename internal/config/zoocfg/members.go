@@ -91,7 +91,8 @@ func ParseMembers(text string) (Members, error) {
 
 func isMemberKey(name string) bool {
 	kind, _, dotted := strings.Cut(name, ".")
-	return name == "version" || dotted && (kind == "server" || kind == "group" || kind == "weight")
+	isMemberKind := kind == "server" || kind == "group" || kind == "weight"
+	return name == "version" || (dotted && isMemberKind)
 }
 
 func newMembers(list []textfile.Property) (Members, error) {

@@ -168,7 +168,10 @@ func (r *repairer) dropFaultyID(s map[string]any) {
 		key = "id"
 	}
 	id, isText := s[key].(string)
-	if !isText && r.stored || isText && r.ids[id] || strings.HasPrefix(id, "#/") {
+	hasExcusedType := !isText && r.stored
+	isDuplicate := isText && r.ids[id]
+	repeatsPath := strings.HasPrefix(id, "#/")
+	if hasExcusedType || isDuplicate || repeatsPath {
 		delete(s, key)
 	}
 	r.ids[id] = true

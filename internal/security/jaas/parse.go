@@ -183,11 +183,7 @@ func (p *parser) token(description string) string {
 	if p.more() && (p.rest[0] == '"' || p.rest[0] == '\'') {
 		return p.quoted()
 	}
-	const numberParts = "0123456789.-"
-	after := strings.TrimLeftFunc(p.rest, func(r rune) bool {
-		return r >= '\u00a0' && !p.isSpace(r) || 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' ||
-			r == '*' && (p.isFile || p.lenient()) || strings.ContainsRune("_$"+numberParts, r)
-	})
+	after := strings.TrimLeftFunc(p.rest, p.isWordPart)
 	word := p.rest[:len(p.rest)-len(after)]
 	switch {
 	case strings.HasPrefix(p.rest, "#"):
@@ -204,6 +200,23 @@ func (p *parser) token(description string) string {
 	p.rest = after
 	return word
 }
+
+// numberParts are the characters of a number. They may also occur inside a word.
+const numberParts = "0123456789.-"
+
+// isWordPart reports whether r may occur in a word without quotes.
+func (p *parser) isWordPart(r rune) bool {
+	switch {
+	case r >= '\u00a0':
+		return !p.isSpace(r)
+	case r == '*':
+		return p.isFile || p.lenient()
+	}
+	return isLetter(r) || strings.ContainsRune("_$"+numberParts, r)
+}
+
+// isLetter reports whether c is an ASCII letter.
+func isLetter(c rune) bool { return ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') }
 
 // quoted reads a string, which ends at its closing quote or with its line.
 func (p *parser) quoted() string {

@@ -41,7 +41,7 @@ func Proxy(target *url.URL, properties map[string]string) (func(*http.Request) (
 }
 
 // isExempt reports whether a host is reached directly. Loopback is, unless http.nonProxyHosts is set to
-// nothing. A pattern may have a wildcard at either end.
+// nothing.
 func isExempt(host string, properties map[string]string) bool {
 	patterns, set := properties["http.nonProxyHosts"]
 	if set && patterns == "" {
@@ -53,11 +53,23 @@ func isExempt(host string, properties map[string]string) bool {
 	}
 	patterns = strings.ToLower(patterns) + "|localhost|127.*|[::1]|0.0.0.0|[::0]"
 	return slices.ContainsFunc(strings.Split(patterns, "|"), func(pattern string) bool {
-		text, anyStart := strings.CutPrefix(pattern, "*")
-		text, anyEnd := strings.CutSuffix(text, "*")
-		return host == text || anyStart && strings.HasSuffix(host, text) ||
-			anyEnd && strings.HasPrefix(host, text) || anyStart && anyEnd && strings.Contains(host, text)
+		return matchesHostPattern(host, pattern)
 	})
+}
+
+// matchesHostPattern reports whether host matches a pattern that may have a wildcard at either end.
+func matchesHostPattern(host, pattern string) bool {
+	text, anyStart := strings.CutPrefix(pattern, "*")
+	text, anyEnd := strings.CutSuffix(text, "*")
+	switch {
+	case anyStart && anyEnd:
+		return strings.Contains(host, text)
+	case anyStart:
+		return strings.HasSuffix(host, text)
+	case anyEnd:
+		return strings.HasPrefix(host, text)
+	}
+	return host == text
 }
 
 // describeProxy returns a remark for an error that names the endpoint's proxy and what chose it, or "". Java

@@ -18,7 +18,12 @@ import (
 // length of a Kafka or ZooKeeper frame they would mean over 350 MB.
 func LooksLikeTLS(first []byte) bool {
 	const alert, handshake = 21, 22
-	return len(first) >= 3 && (first[0] == alert || first[0] == handshake) && first[1] == 3 && first[2] <= 4
+	if len(first) < 3 {
+		return false
+	}
+	hasRecordType := first[0] == alert || first[0] == handshake
+	hasVersion := first[1] == 3 && first[2] <= 4 // from SSL 3.0 to TLS 1.3
+	return hasRecordType && hasVersion
 }
 
 // MismatchAlert is a fatal TLS alert (unexpected_message). A server sends it before closing a connection on

@@ -293,10 +293,11 @@ func (t *topicsRun) filtersPartitions() bool {
 }
 
 func (t *topicsRun) matchesFilter(v *topicView, p *partitionView, live map[int32]bool) bool {
-	return t.Has("under-replicated-partitions") && len(p.isr) < len(p.replicas)-len(p.adding) ||
-		t.Has("unavailable-partitions") && !live[p.leader] ||
-		t.Has("under-min-isr-partitions") && len(p.isr) < v.minISR() ||
-		t.Has("at-min-isr-partitions") && len(p.isr) == v.minISR()
+	underReplicated := t.Has("under-replicated-partitions") && len(p.isr) < len(p.replicas)-len(p.adding)
+	unavailable := t.Has("unavailable-partitions") && !live[p.leader]
+	underMinISR := t.Has("under-min-isr-partitions") && len(p.isr) < v.minISR()
+	atMinISR := t.Has("at-min-isr-partitions") && len(p.isr) == v.minISR()
+	return underReplicated || unavailable || underMinISR || atMinISR
 }
 
 func (v *topicView) minISR() int {

@@ -296,8 +296,9 @@ func (t *zkTopics) describe(ctx context.Context, name string) error {
 	}
 	live := brokerIDs(t.brokers)
 	for _, p := range view.partitions {
-		if unfiltered || t.Has("under-replicated-partitions") && len(p.isr) < len(p.replicas) ||
-			t.Has("unavailable-partitions") && !slices.Contains(live, p.leader) {
+		underReplicated := t.Has("under-replicated-partitions") && len(p.isr) < len(p.replicas)
+		unavailable := t.Has("unavailable-partitions") && !slices.Contains(live, p.leader)
+		if unfiltered || underReplicated || unavailable {
 			fmt.Fprintln(t.Out, p.format(name)+deletionSuffix)
 		}
 	}

@@ -189,8 +189,9 @@ func (p *printer) printProgress(s balance.Status) {
 	justFinished := s.Finished == total && p.lastStatus.Finished < total
 	p.lastStatus = s
 	// Without a terminal, print a line every logInterval while moves remain, and once when the last move ends.
-	if total == 0 || !p.isTerminal && !justFinished &&
-		(s.Finished == total || time.Since(p.lastPrintedAt) < logInterval) {
+	isRepeatDue := s.Finished != total && time.Since(p.lastPrintedAt) >= logInterval
+	isLineDue := p.isTerminal || justFinished || isRepeatDue
+	if total == 0 || !isLineDue {
 		return
 	}
 	const width = 20

@@ -113,8 +113,9 @@ func couldWidenAccessOrDelete(key, value string) bool {
 		_, isMostRestrictive := config.StrictKeys.MostRestrictive(k, value)
 		return !isMostRestrictive
 	}
-	return k.Name == "sasl.jaas.config" || k.Name == "log.cleanup.policy" ||
-		strings.Contains(k.Name, "retention.") && !strings.Contains(k.Name, ".check.") && value != "-1"
+	isRetentionKey := strings.Contains(k.Name, "retention.") && !strings.Contains(k.Name, ".check.")
+	limitsRetention := isRetentionKey && value != "-1"
+	return k.Name == "sasl.jaas.config" || k.Name == "log.cleanup.policy" || limitsRetention
 }
 
 // isWithinDefault reports whether a setting admits no more clients, and removes no more records, than the

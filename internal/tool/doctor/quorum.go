@@ -43,6 +43,7 @@ func (x *examination) checkControllers(ctx context.Context) {
 	addrs, voters := x.controllerAddrs(), x.votersInOwnLog()
 	x.checkOwnVoter(voters)
 	leaders, answered := x.findLeaders(ctx, voters)
+	runningNodeNeedsQuorum := len(x.lockedDirs) > 0 && (len(addrs) > 0 || len(voters) > 1)
 	switch {
 	case len(leaders) > 1:
 		x.addFinding(Error, "quorum", health.Abbreviate(addrs), fmt.Sprintf("the controllers name different leaders: %v", leaders),
@@ -52,7 +53,7 @@ func (x *examination) checkControllers(ctx context.Context) {
 		x.addFinding(Error, "quorum", health.Abbreviate(addrs),
 			"cannot tell whether the quorum has a leader: a controller refuses this file's certificate or login",
 			"Correct the security settings before you restart this node. Check the quorum with --bootstrap-server.")
-	case len(leaders) == 0 && (answered || len(x.lockedDirs) > 0 && (len(addrs) > 0 || len(voters) > 1)):
+	case len(leaders) == 0 && (answered || runningNodeNeedsQuorum):
 		x.reportNoLeader(addrs, voters)
 	}
 }

@@ -32,7 +32,7 @@ func ParseDateFormat(pattern string) (DateFormat, error) {
 		case c == '\'':
 			quoted = !quoted
 			i++
-		case !quoted && (c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z'):
+		case !quoted && isLetter(c):
 			n := 1
 			for i+n < len(pattern) && pattern[i+n] == c {
 				n++
@@ -52,6 +52,9 @@ func ParseDateFormat(pattern string) (DateFormat, error) {
 	}
 	return f, nil
 }
+
+// isLetter reports whether c is an ASCII letter.
+func isLetter(c byte) bool { return ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') }
 
 // Format formats t according to the pattern.
 func (f DateFormat) Format(t time.Time) string {

@@ -1,6 +1,7 @@
 package java
 
 import (
+	"cmp"
 	"errors"
 	"regexp"
 	"strconv"
@@ -14,7 +15,8 @@ func ParseDuration(text string) (time.Duration, error) {
 		`(T(?:([-+]?\d+)H)?(?:([-+]?\d+)M)?(?:([-+]?\d+(?:[.,]\d{0,9})?)S)?)?$`)
 	// The groups in m are: 1 the sign, 2 days, 3 the whole part from T on, 4 hours, 5 minutes, 6 seconds.
 	m := re.FindStringSubmatch(text)
-	if m == nil || m[2] == "" && m[4] == "" && m[5] == "" && m[6] == "" {
+	hasAmount := m != nil && cmp.Or(m[2], m[4], m[5], m[6]) != ""
+	if !hasAmount {
 		return 0, errors.New("Text cannot be parsed to a Duration")
 	}
 	var total float64

@@ -180,8 +180,9 @@ func isFreeTextKey(name string) bool {
 
 // unknownSecurityKeyWarning returns a warning if name is an unknown ssl. or sasl. key, and "" otherwise.
 func unknownSecurityKeyWarning(name string) string {
-	if !strings.HasPrefix(name, "ssl.") && !strings.HasPrefix(name, "sasl.") || name == "sasl.mechanism" ||
-		name == "sasl.oauthbearer.header.urlencode" || config.BrokerKey(name) != nil {
+	isSecurityKey := strings.HasPrefix(name, "ssl.") || strings.HasPrefix(name, "sasl.")
+	isClientOnlyKey := name == "sasl.mechanism" || name == "sasl.oauthbearer.header.urlencode"
+	if !isSecurityKey || isClientOnlyKey || config.BrokerKey(name) != nil {
 		return ""
 	}
 	if isLibrdkafkaSecurityKey(name) {

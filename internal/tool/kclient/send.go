@@ -180,14 +180,15 @@ func (s *Sender) prepareForRecord(rec *kgo.Record) error {
 		}
 	}
 	sizeBound, batchLimit := MaxRecordSize(rec), s.maxBatchBytes.Load()
+	lacksRequiredKey := s.topicCompacted && rec.Key == nil
+	needsManualBatches := sizeBound > batchLimit || batchLimit < minBatchBytes || lacksRequiredKey
 	switch {
 	case sizeBound > s.maxRequestBytes:
 		return recordTooLargeError(sizeBound, fmt.Sprintf("%d, which is the value of the max.request.size", s.maxRequestBytes))
 	case sizeBound > s.bufferMemory:
 		return recordTooLargeError(sizeBound, "the total memory buffer you have configured with the buffer.memory")
 	case s.manualBatches:
-	case s.largestRecord == 0 && (sizeBound > batchLimit || batchLimit < minBatchBytes || s.topicCompacted &&
-		rec.Key == nil):
+	case s.largestRecord == 0 && needsManualBatches:
 		s.manualBatches = true
 		if err := s.replaceClient(); err != nil {
 			s.manualBatches = false

@@ -134,7 +134,8 @@ func (r *reader) boolean(n *yaml.Node, what string) bool {
 func (r *reader) count(n *yaml.Node, what string, limit int64) int64 {
 	tag := resolve(n).ShortTag()
 	number, err := strconv.ParseInt(wholeNumber(resolve(n).Value), 10, 64)
-	if tag != "!!int" && tag != "!!float" || err != nil || number < 1 || number > limit {
+	isWholeNumber := (tag == "!!int" || tag == "!!float") && err == nil
+	if !isWholeNumber || number < 1 || number > limit {
 		r.failType(n, what, "a whole number from 1 to "+strconv.FormatInt(limit, 10))
 		return 0
 	}

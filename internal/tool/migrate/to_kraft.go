@@ -136,8 +136,9 @@ func (m *migration) checkDirectories(n *node, isFirstHost bool) error {
 	if err != nil {
 		return err
 	}
-	if isFirstHost || content.End > 0 && content.Epoch < m.state.Epoch ||
-		log.live.HasData() && !n.hasDirIn(kraftMode) {
+	predatesConversion := content.End > 0 && content.Epoch < m.state.Epoch
+	hasDataOutsideKRaftMode := log.live.HasData() && !n.hasDirIn(kraftMode)
+	if isFirstHost || predatesConversion || hasDataOutsideKRaftMode {
 		return fmt.Errorf("%s is left over from an earlier migration; move it out of the log directories", log.live.Path)
 	}
 	return nil

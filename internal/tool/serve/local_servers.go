@@ -40,8 +40,10 @@ func reportsStoppedPeer(r slog.Record) bool {
 	found := strings.HasPrefix(r.Message, "dropping learner ") || r.Message == "looking for a leader"
 	r.Attrs(func(a slog.Attr) bool {
 		if err, ok := a.Value.Any().(error); ok {
-			found = found || peer.IsConnRefused(err) || peer.IsDisconnect(err) ||
-				strings.HasPrefix(r.Message, "changing the ISR failed") && errors.Is(err, kerr.RequestTimedOut)
+			isConnectionError := peer.IsConnRefused(err) || peer.IsDisconnect(err)
+			isISRTimeout := strings.HasPrefix(r.Message, "changing the ISR failed") &&
+				errors.Is(err, kerr.RequestTimedOut)
+			found = found || isConnectionError || isISRTimeout
 		}
 		return !found
 	})

@@ -21,7 +21,8 @@ const (
 // needsAudit reports whether the copy has passed gaps that may have held tombstones, and has caught up since.
 func (p *partition) needsAudit() bool {
 	isNear := !p.firstCopy && time.Since(time.UnixMilli(p.position.CaughtUpMs)) < nearlyCurrent
-	return p.assigned && p.confirmed && p.position.Unverified > 0 && (isNear || p.position.Offset >= p.sourceEnd)
+	hasCaughtUp := isNear || p.position.Offset >= p.sourceEnd
+	return p.assigned && p.confirmed && p.position.Unverified > 0 && hasCaughtUp
 }
 
 // auditAll audits one partition after the other, while the copying goes on.

@@ -108,7 +108,8 @@ func (c *copier) backlogOf(topics []string, ends sourceEnds) (left backlog) {
 				p.sourceEnd = max(p.sourceEnd, end.HighWatermark)
 			}
 			missing := max(end.HighWatermark, min(p.firstEnd, p.end)) - p.position.Offset
-			if p.stop != nil || known && p.confirmed && missing <= 0 && p.position.Unverified == 0 {
+			isComplete := known && p.confirmed && missing <= 0 && p.position.Unverified == 0
+			if p.stop != nil || isComplete {
 				continue
 			}
 			add(p.Partition.String(), p.err)

@@ -47,7 +47,8 @@ func DataLoss(current map[string]string, changes []Change) (warnings []string) {
 func isLowered(before, after string) bool {
 	old, known := schema.ParseInt(schema.Long, before)
 	limit, valid := schema.ParseInt(schema.Long, after)
-	return valid && limit >= 0 && (!known || old < 0 || limit < old)
+	hadLimit, hasLimit := known && old >= 0, valid && limit >= 0
+	return hasLimit && (!hadLimit || limit < old)
 }
 
 func gainsItem(before, after string) bool {
