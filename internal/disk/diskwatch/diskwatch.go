@@ -42,6 +42,9 @@ type FileError struct {
 	Err  error
 }
 
+// IsMissing reports whether the file is missing. Otherwise a read of Size bytes at Pos has failed.
+func (e *FileError) IsMissing() bool { return e.Size == 0 }
+
 func (e *FileError) Error() string { return e.Err.Error() }
 
 func (e *FileError) Unwrap() error { return e.Err }

@@ -138,7 +138,7 @@ func (s *Set) DeleteLog(p *partition.Partition) {
 	s.cancelOpening(p)
 	s.cancelMove(p)
 	s.cleaner.forget(p)
-	s.unreadable.Delete(p)
+	s.findings.Delete(p)
 	s.interruptedMoves.Delete(p)
 	if p.Log() == nil {
 		s.deleteUnopenedReplica(parts)

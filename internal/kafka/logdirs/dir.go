@@ -52,7 +52,7 @@ type Dir struct {
 
 	retentionDue chan struct{} // see ScheduleRetention
 
-	fileErrors sync.Map // the latest *diskwatch.FileError of each log, by ident.TopicPartition
+	suspicions sync.Map // the suspicion of each log that awaits a check, by ident.TopicPartition
 	strays     []string // folder names; owned by the caller of SetAside and DeleteOldFolders
 
 	adoptedFutures sync.Map // partitions whose future log must be promoted before their log is opened

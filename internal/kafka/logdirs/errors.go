@@ -55,8 +55,8 @@ func (d *Dir) ReportError(p *partition.Partition, operation string, err error) {
 	if d.shouldLog(err) {
 		d.set.log.Error(operation+" failed", "partition", p.String(), "error", err)
 	}
-	if errors.Is(err, seglog.ErrCorrupt) { // UnreadableLogs checks whether the log can be loaded at all.
-		d.fileErrors.LoadOrStore(nameOf(p), &diskwatch.FileError{})
+	if errors.Is(err, seglog.ErrCorrupt) {
+		d.suspect(nameOf(p), suspicion{symptom: dataCorrupt})
 	}
 	d.failOnIOError(err)
 }

@@ -77,8 +77,8 @@ func (d *Dir) FinishReplacement(
 	if !swapped {
 		return false, err
 	}
-	s.unreadable.Delete(p)
-	d.fileErrors.Delete(nameOf(p))
+	s.findings.Delete(p)
+	d.suspicions.Delete(nameOf(p))
 	s.cleaner.forget(p)
 	if unopened {
 		s.placementMu.Lock()

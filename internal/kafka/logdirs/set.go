@@ -123,7 +123,7 @@ type Set struct {
 	// that becomes hosted later cannot have had a log here.
 	metadataCurrent  atomic.Bool
 	openedAfterRetry atomic.Int64
-	unreadable       sync.Map // an Unreadable for each marked *partition.Partition
+	findings         sync.Map // the finding of each *partition.Partition whose log is unreadable
 	interruptedMoves sync.Map // hosted partitions that OpenLogs left without a log in the middle of a move
 	retentionRunning sync.Map // partitions for which deleteSegments is running
 

@@ -13,28 +13,78 @@ import (
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
 
-// onFileError notes a log for UnreadableLogs to check. Most missing files are harmless.
-func (d *Dir) onFileError(e *diskwatch.FileError) {
-	switch name, ofLog := seglog.LogOfFile(e.Path); {
-	case !ofLog:
-	case e.Size == 0: // The check of a failed read also finds missing files.
-		d.fileErrors.LoadOrStore(name, e)
-	default:
-		d.fileErrors.Store(name, e)
-	}
+// An error in one of a log's files does not prove that the log is damaged. Most missing files, for example,
+// are harmless. So a log becomes unreadable in two steps. The error leaves a suspicion in Dir.suspicions, and
+// checkSuspicions later either drops it, or confirms it with a finding in Set.findings. A caller that has
+// seen the damage itself stores a finding directly. UnreadableLogs returns the findings that still apply.
+
+// symptom is the reason for a suspicion.
+type symptom int8
+
+const (
+	fileMissing symptom = iota // A file of the log was not found.
+	dataCorrupt                // An operation met corrupt data, so the log may be impossible to load.
+	readFailed                 // The disk could not read a range of a file.
+)
+
+// suspicion is an error in a log's files that checkSuspicions has to check.
+type suspicion struct {
+	symptom symptom
+
+	// For readFailed, these give the read to repeat. Otherwise they are zero, and the check repeats none.
+	file string // the name within the log's folder
+	pos  int64
+	size int
+}
+
+// evidence says how the damage of a finding became known.
+type evidence int8
+
+const (
+	noEvidence       evidence = iota // The log has no finding.
+	openFailed                       // The log cannot be opened because of its own files.
+	markedByCaller                   // MarkUnreadable has reported the damage.
+	confirmedByCheck                 // A suspicion has been confirmed. The finding ends when a check passes.
+)
+
+// finding is the known damage of a partition's log.
+type finding struct {
+	Unreadable
+	evidence    evidence
+	log         *seglog.Log // the damaged log; nil for openFailed, like the partition's own
+	confirmedAt time.Time   // for confirmedByCheck, the time of the latest check
 }
 
 // Unreadable describes a log that cannot be read in full, and cannot be repaired in place.
 type Unreadable struct {
 	seglog.Unreadable
 	Dir *Dir
-
-	log       *seglog.Log // nil if it could not be opened
-	checkedAt time.Time   // when a file's error was last confirmed; zero for other damage
 }
 
 // rereadInterval is how often a failed read is repeated. A bad sector can block a disk for seconds.
 const rereadInterval = 30 * time.Second
+
+// onFileError suspects the log to which a file belongs, if there is one.
+func (d *Dir) onFileError(e *diskwatch.FileError) {
+	name, ofLog := seglog.LogOfFile(e.Path)
+	switch {
+	case !ofLog:
+	case e.IsMissing():
+		d.suspect(name, suspicion{symptom: fileMissing})
+	default:
+		d.suspect(name, suspicion{symptom: readFailed, file: filepath.Base(e.Path), pos: e.Pos, size: e.Size})
+	}
+}
+
+// suspect stores a log's suspicion. Only a failed read replaces an earlier one, because its check includes
+// the checks of the other symptoms.
+func (d *Dir) suspect(name ident.TopicPartition, sus suspicion) {
+	if sus.symptom == readFailed {
+		d.suspicions.Store(name, sus)
+	} else {
+		d.suspicions.LoadOrStore(name, sus)
+	}
+}
 
 // MarkUnreadable has UnreadableLogs return p's log, until it is replaced or the offset is deleted.
 func (s *Set) MarkUnreadable(p *partition.Partition, log *seglog.Log, offset batch.Offset, err error) {
@@ -42,13 +92,15 @@ func (s *Set) MarkUnreadable(p *partition.Partition, log *seglog.Log, offset bat
 	if !log.Loaded() {
 		damage = seglog.Unreadable{Err: err, Unwritable: true}
 	}
-	s.unreadable.LoadOrStore(p, Unreadable{Unreadable: damage, Dir: DirOf(p), log: log})
+	marked := finding{Unreadable: Unreadable{damage, DirOf(p)}, evidence: markedByCaller, log: log}
+	s.findings.LoadOrStore(p, marked)
 }
 
 // noteOpenError has UnreadableLogs return a log that cannot be opened because of its own files.
 func (d *Dir) noteOpenError(p *partition.Partition, err error) {
 	if errors.Is(err, seglog.ErrCorrupt) || scopeOf(err) == scopeReplica {
-		d.set.unreadable.Store(p, Unreadable{Unreadable: seglog.Unreadable{Err: err, Unwritable: true}, Dir: d})
+		damage := seglog.Unreadable{Err: err, Unwritable: true}
+		d.set.findings.Store(p, finding{Unreadable: Unreadable{damage, d}, evidence: openFailed})
 	}
 }
 
@@ -56,7 +108,7 @@ func (d *Dir) noteOpenError(p *partition.Partition, err error) {
 // hole of which no identical copy was found.
 func (s *Set) UnreadableLogs() map[*partition.Partition]Unreadable {
 	for _, d := range s.onlineDirs() {
-		d.checkFileErrors()
+		d.checkSuspicions()
 	}
 	found := map[*partition.Partition]Unreadable{}
 	anyDamaged := false
@@ -66,19 +118,25 @@ func (s *Set) UnreadableLogs() map[*partition.Partition]Unreadable {
 		for _, hole := range holes {
 			if p.Damage.FailedRepairs()[hole].CopyDiffers {
 				offsets := logdir.Range{First: hole.First, Next: hole.Next}
-				found[p] = Unreadable{Unreadable: seglog.Unreadable{Err: hole, Range: offsets}, Dir: DirOf(p)}
+				found[p] = Unreadable{seglog.Unreadable{Err: hole, Range: offsets}, DirOf(p)}
 			}
 		}
 	}
-	for key, value := range s.unreadable.Range {
-		p, u := key.(*partition.Partition), value.(Unreadable)
-		deleted := u.Range.First < u.Range.Next && u.Range.Next <= p.LocalStart() && !u.Unwritable
+	for key, value := range s.findings.Range {
+		p, f := key.(*partition.Partition), value.(finding)
+		deleted := f.isDeletedFrom(p)
 		hosted := s.hostedPartition(nameOf(p)) == p
 		switch {
-		case deleted, p.Log() != u.log, u.Dir.Failed(), u.log != nil && !hosted:
-			s.unreadable.Delete(p)
-		case hosted: // A log is opened before its partition is published.
-			found[p] = u
+		case deleted:
+			s.findings.Delete(p)
+		case p.Log() != f.log, f.Dir.Failed(): // The log has been opened or replaced, or is offline anyway.
+			s.findings.Delete(p)
+		case hosted:
+			found[p] = f.Unreadable
+		case f.evidence == openFailed:
+			// The finding stays, because a log is opened before its partition is published.
+		default: // The partition is no longer hosted.
+			s.findings.Delete(p)
 		}
 	}
 	s.anyUnreadable.Store(len(found) > 0)
@@ -86,27 +144,51 @@ func (s *Set) UnreadableLogs() map[*partition.Partition]Unreadable {
 	return found
 }
 
-// checkFileErrors checks the logs that have had an error, and keeps checking those in which it persists.
-func (d *Dir) checkFileErrors() {
+// isDeletedFrom reports whether the damage has ended because its offsets have been deleted from p's log.
+func (f *finding) isDeletedFrom(p *partition.Partition) bool {
+	hasOffsets := f.Range.First < f.Range.Next
+	return hasOffsets && f.Range.Next <= p.LocalStart() && !f.Unwritable
+}
+
+// isRecentlyConfirmed reports whether a check has confirmed the damage within rereadInterval.
+func (f *finding) isRecentlyConfirmed() bool {
+	return f.evidence == confirmedByCheck && time.Since(f.confirmedAt) < rereadInterval
+}
+
+// findingOf returns p's finding, or one with noEvidence. p may be nil.
+func (s *Set) findingOf(p *partition.Partition) finding {
+	if f, ok := s.findings.Load(p); ok {
+		return f.(finding)
+	}
+	return finding{evidence: noEvidence}
+}
+
+// checkSuspicions checks the suspected logs. A log stays suspected for as long as the checks find damage.
+func (d *Dir) checkSuspicions() {
 	s := d.set
-	for name, value := range d.fileErrors.Range {
-		p, e := s.hostedPartition(name.(ident.TopicPartition)), value.(*diskwatch.FileError)
-		stored, _ := s.unreadable.Load(p)
-		known, _ := stored.(Unreadable)
-		if d.Stalled() || e.Size > 0 && time.Since(known.checkedAt) < rereadInterval {
+	for key, value := range d.suspicions.Range {
+		name, sus := key.(ident.TopicPartition), value.(suspicion)
+		p := s.hostedPartition(name)
+		known := s.findingOf(p)
+		if d.Stalled() || (sus.symptom == readFailed && known.isRecentlyConfirmed()) {
 			continue
 		}
-		d.fileErrors.Delete(name)
+		d.suspicions.Delete(name)
 		if p == nil || DirOf(p) != d {
 			continue
 		}
 		log := p.Log()
-		if damage := log.FindUnreadable(filepath.Base(e.Path), e.Pos, e.Size); damage.Err != nil {
+		damage := log.FindUnreadable(sus.file, sus.pos, sus.size)
+		switch {
+		case damage.Err != nil:
 			d.failIfRemoved()
-			d.fileErrors.LoadOrStore(name, e)
-			s.unreadable.Store(p, Unreadable{damage, d, log, time.Now()})
-		} else if !known.checkedAt.IsZero() {
-			s.unreadable.Delete(p)
+			d.suspicions.LoadOrStore(name, sus) // A suspicion that arose during the check is newer.
+			s.findings.Store(p, finding{
+				Unreadable: Unreadable{damage, d}, log: log,
+				evidence: confirmedByCheck, confirmedAt: time.Now(),
+			})
+		case known.evidence == confirmedByCheck: // This check cannot disprove the other kinds of evidence.
+			s.findings.Delete(p)
 		}
 	}
 }
@@ -118,7 +200,7 @@ func (d *Dir) DropMissingSegments(p *partition.Partition) (dropped bool, err err
 		return false, nil
 	}
 	if dropped, err = p.DropMissingSegments(); dropped {
-		d.set.unreadable.Delete(p) // Any other damage is found again.
+		d.set.findings.Delete(p) // Any other damage is found again.
 		d.set.ResumeCleaning(p)
 	}
 	return dropped, err
