@@ -26,7 +26,7 @@ const (
 	opRemoveVoter operation = "removeVoter"
 	opTransfer    operation = "transfer"
 	opProgress    operation = "progress"
-	opDrop        operation = "drop" // see abandoned.go
+	opDrop        operation = "drop" // ends or refuses the calls that the sender has abandoned
 
 	opProposeBatch operation = "proposeBatch" // 0.5.0 and earlier reject it
 

@@ -58,7 +58,7 @@ type Node struct {
 	properties map[string]string
 
 	hostNameOnce sync.Once
-	hostName     string // see hostOf
+	hostName     string // this machine's fully qualified name, which hostOf looks up once
 
 	source  metadataSource
 	wire    *wire.Server

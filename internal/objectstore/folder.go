@@ -24,7 +24,7 @@ type folder struct {
 	fs      vfs.FS
 	root    string
 	umask   fs.FileMode // the permissions that new files and subfolders do not get
-	shared  bool        // See OpenSharedFolder.
+	shared  bool        // A broker has opened it, and adds usedMarker once it sees the store in use.
 	wasUsed atomic.Bool // This process has seen it hold a store. See folder_mount.go.
 }
 

@@ -37,7 +37,9 @@ type s3 struct {
 	options  minio.Options
 	client   atomic.Pointer[regionalClient]
 
-	refusesParts atomic.Bool // see Put
+	// refusesParts is set once the store has refused a step of a multipart upload. Put then sends whole
+	// objects, until one of those fails.
+	refusesParts atomic.Bool
 }
 
 // regionalClient signs its requests for one region.

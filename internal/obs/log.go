@@ -26,7 +26,8 @@ type Logs struct {
 	root   *slog.LevelVar
 	levels sync.Map // component -> *slog.LevelVar
 
-	expected atomic.Pointer[func(slog.Record) bool] // see LowerWarningsToInfo
+	// expected selects the warnings that are logged as INFO. It is nil until LowerWarningsToInfo sets it.
+	expected atomic.Pointer[func(slog.Record) bool]
 }
 
 // NewLogs returns logs that write to w, from level up.

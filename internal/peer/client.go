@@ -113,9 +113,12 @@ type Client struct {
 	// was closed at its first request, which is what such a listener does, without saying why.
 	probeSASL bool
 
-	responseBegan    time.Time          // see ResponseBegan
-	rotation         transport.Rotation // which of a name's addresses is dialed first
-	refusalTolerance time.Duration      // see recordOutcome; 0 means minRefusalTolerance
+	responseBegan time.Time          // when the first bytes of the latest response were read
+	rotation      transport.Rotation // which of a name's addresses is dialed first
+	// refusalTolerance is how long the peer may refuse requests before the connection is replaced. It doubles
+	// with each replacement, up to a limit. An accepted request resets it to 0, which means
+	// minRefusalTolerance.
+	refusalTolerance time.Duration
 }
 
 // New returns a Client that has not connected yet.

@@ -72,10 +72,17 @@ type Config struct {
 	RetentionBytes   int64         // metadata.max.retention.bytes; negative for no limit
 	Retention        time.Duration // metadata.max.retention.ms; negative for no limit
 
-	KeepSnapshots     int           // see EngineConfig
-	CommitNoticeDelay time.Duration // see kraft.Config
-	LikelyLeader      kraft.Voter   // see kraft.Config
-	MaxFetches        int           // see kraft.Config; the default is 4 on a controller, and otherwise 1
+	// KeepSnapshots, if positive, replaces retention by size and age: the log is trimmed to that many
+	// snapshots.
+	KeepSnapshots int
+	// CommitNoticeDelay is how long the leader may keep a fetch parked when it has only a higher high
+	// watermark to report. If it is zero, the leader answers at once.
+	CommitNoticeDelay time.Duration
+	// LikelyLeader, if it has an endpoint, gets the first Fetch of a node that knows no leader.
+	LikelyLeader kraft.Voter
+	// MaxFetches bounds the Fetch requests that a pipeline has in flight. Below 2, the node runs no pipeline.
+	// The default is 4 on a controller, and otherwise 1.
+	MaxFetches int
 
 	QueueSize int // The most submitted functions and requests that may wait. The default is 4096.
 

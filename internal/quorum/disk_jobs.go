@@ -28,7 +28,7 @@ type diskJob struct {
 	onDone  []func()
 
 	began time.Time
-	wait  func() // See EngineConfig.StartJob.
+	wait  func() // It returns once the job has run. It is set when the job starts in the background.
 	done  atomic.Bool
 	err   error // It is valid once done is set.
 }

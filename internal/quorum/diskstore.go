@@ -39,7 +39,7 @@ type diskStore struct {
 	dir      string
 	log      *seglog.Log
 	logger   *slog.Logger
-	subject  string // See the function of that name.
+	subject  string // The word that messages put before "log" and "snapshot".
 	now      func() time.Time
 	quit     <-chan struct{} // When it is closed, retryWhileFull stops waiting.
 	download snapshotDownload
@@ -52,7 +52,7 @@ type diskStore struct {
 	bytesSinceRoll    int64
 
 	reserve      *reserve.Reserve
-	machineHas   kraft.EpochEnd // See Config.MachineHas.
+	machineHas   kraft.EpochEnd // The end of what a Machine with its own storage had applied, or zero.
 	keepReplaced bool
 	needsDirSync bool // The quorum-state file was replaced since the folder was last synced.
 }

@@ -29,13 +29,17 @@ type Quorum struct {
 	bootstrap [][]byte
 
 	// Only the loop's goroutine uses these fields.
-	lastTag     uint64
-	pending     map[uint64]pendingRequest // The requests that the core has not answered yet, by tag.
-	uncommitted []appendedBatch           // See countCommits.
+	lastTag uint64
+	pending map[uint64]pendingRequest // The requests that the core has not answered yet, by tag.
+	// uncommitted has the batches that this node has appended and not yet seen committed, oldest first. It
+	// serves to time the commits.
+	uncommitted []appendedBatch
 
 	published  atomic.Pointer[publishedStatus]
 	roundBegan atomic.Pointer[time.Time] // It is nil between rounds.
-	caughtUpAt atomic.Pointer[time.Time] // See IsCurrentSince. It is nil before the first round.
+	// caughtUpAt is when this node sent the latest fetch that brought it up to its leader's high watermark.
+	// It is nil before the first round.
+	caughtUpAt atomic.Pointer[time.Time]
 	resigned   atomic.Bool
 	tickWanted atomic.Bool
 

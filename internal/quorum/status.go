@@ -13,13 +13,15 @@ import (
 // Status is the quorum's state at the end of a round. The exported methods in this file may be called from
 // any goroutine.
 type Status struct {
-	Role          string // unattached, prospective, candidate, leader, follower, resigned
-	Observer      bool   // This node is not in the current voter set.
-	Displaced     bool   // It is an observer whose node id is a voter's: it has a new disk, or is only a broker.
-	Leader        NodeID // -1 if unknown
-	LeaderAddr    string // "host:port" of the leader's controller listener; empty if unknown
-	Active        bool   // This node leads, and Machine.Lead has been called.
-	InSync        bool   // see kraft.State
+	Role       string // unattached, prospective, candidate, leader, follower, resigned
+	Observer   bool   // This node is not in the current voter set.
+	Displaced  bool   // It is an observer whose node id is a voter's: it has a new disk, or is only a broker.
+	Leader     NodeID // -1 if unknown
+	LeaderAddr string // "host:port" of the leader's controller listener; empty if unknown
+	Active     bool   // This node leads, and Machine.Lead has been called.
+	// InSync is set for a leader that has committed a record of its epoch, and for a caught-up follower of a
+	// live leader.
+	InSync        bool
 	Epoch         int32
 	Voted         NodeID
 	Voters        int
@@ -31,7 +33,7 @@ type Status struct {
 	Snapshot      int64 // The end offset of the newest snapshot, or 0 if there is none.
 	KRaftVersion  int16
 
-	AddressPending bool // see kraft.Core.AddressPending
+	AddressPending bool // The voter set has another address for this node than the advertised one.
 }
 
 // publishedStatus is the state after one round. Its channel is closed when a newer state replaces it.

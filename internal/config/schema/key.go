@@ -50,7 +50,7 @@ type Key struct {
 	Name        string
 	Type        Type
 	Default     string // a value, or the marker Null or Required
-	Valid       string // see check.go for the notation
+	Valid       string // the values that are accepted, in the notation of check.go
 	Mode        Mode
 	Status      Status
 	StartupOnly bool      // A dynamic update is accepted, but only the value at startup is used.

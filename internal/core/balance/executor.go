@@ -100,11 +100,13 @@ type Executor struct {
 	failures   map[ident.TopicPartition]int
 	excluded   map[ident.TopicPartition]string
 	elections  map[ident.TopicPartition]int // attempts; has an entry for each partition that is watched
-	lackRates  []NodeID                     // see RatesNotSet
+	lackRates  []NodeID                     // the brokers at which the last step's rates could not be set
 
-	growth     Growth
-	idleAt     time.Time        // the first step, or the latest that began with no move in flight
-	allowances map[NodeID]int64 // see updateAllowances
+	growth Growth
+	idleAt time.Time // the first step, or the latest that began with no move in flight
+	// allowances has how much each leader's rate is raised for its followers in sync. updateAllowances
+	// replaces it.
+	allowances map[NodeID]int64
 
 	lastView   []Partition
 	departures []departure // of the last freeTimeout, the oldest first

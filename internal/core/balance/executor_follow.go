@@ -36,7 +36,7 @@ type hindrance struct {
 	why        string
 	brokerDown bool // Other hindrances may only mean that the view lags.
 	curable    bool // Another destination or a later start could help, so the move is worth cancelling.
-	crowded    bool // See crowdedOut.
+	crowded    bool // The move must make way, because the moves in flight use up a throttle.
 }
 
 // followMoves notes the moves that have ended, and gives up those that cannot.

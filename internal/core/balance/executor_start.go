@@ -14,7 +14,7 @@ import (
 type traffic struct {
 	sending, receiving map[NodeID]int
 	outgoing, incoming map[NodeID]int64
-	upkeep             map[throttleID]int64 // see step.upkeep
+	upkeep             map[throttleID]int64 // bytes per second of each throttle that new records use up
 	// lagging has the brokers of replicas that have left the ISR during the run, and of their leaders. They
 	// are overloaded or catching up after a restart, and more copies would make it worse.
 	lagging map[NodeID]ident.TopicPartition

@@ -40,8 +40,10 @@ type broker struct {
 	// relieve the broker, and no room for other replicas.
 	freeing int64
 
-	capacity     int64 // of the fullest disk
-	ample        int64 // see Broker.ampleRoom
+	capacity int64 // of the fullest disk
+	// ample is how many bytes each of the broker's disks can take and still keep ample room, as the plan
+	// begins.
+	ample        int64
 	initialSlack int64 // slack without any move
 }
 
@@ -56,7 +58,7 @@ func (b *broker) hasRoom(bytes int64) bool {
 
 type topic struct {
 	parts []*part
-	heavy bool // see markHeavyTopics
+	heavy bool // It is costly to copy: one of its partitions is not small beside the cluster's largest.
 	// counts and leaders are the replicas and the preferred leaders by broker index. A small topic has none, and
 	// is counted on demand: a cluster may have as many topics as partitions.
 	counts, leaders []int32
@@ -75,7 +77,7 @@ type part struct {
 	movable    bool
 	drainOnly  bool // its replicas move only if they must
 	tiny       bool // its size matters to no disk
-	overLimit  bool // see Move.overLimit
+	overLimit  bool // The plan has placed a new replica where it may pass Goals.MaxDiskPercent.
 	reason     Reason
 	blocked    string
 	// storage backs at and origin for up to three replicas. Searches are bound by cache misses.

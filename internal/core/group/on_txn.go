@@ -22,7 +22,7 @@ type TxnCommit struct {
 	Commit
 	ProducerID    int64
 	ProducerEpoch int16
-	Guard         uint64 // see Txn.Guard
+	Guard         uint64 // KIP-890's verification guard, which is needed to open the transaction
 }
 
 // EndTxn asks the core to write the marker that ends a producer's transaction in this partition of

@@ -27,10 +27,12 @@ type shareGroup struct {
 	sessions        map[string]*timer         // by member id
 	topicStates     map[UUID]*shareTopicState // by topic id; nil if the log has no KindShareTopics record
 	initRequestedAt map[UUID]time.Time        // when a topic's initialization was last requested
-	verifiedAt      time.Time                 // see requestVerification
-	hashedImage     *meta.Image               // the newest image that metadataHash was checked against
-	subscriptions   topicSubscriptions        // members that subscribe to a topic
-	version         int                       // incremented when subscriptions, target or topicStates change
+	// verifiedAt is when the group last asked to verify the state of its initialized partitions. It is zero
+	// after a load.
+	verifiedAt    time.Time
+	hashedImage   *meta.Image        // the newest image that metadataHash was checked against
+	subscriptions topicSubscriptions // members that subscribe to a topic
+	version       int                // incremented when subscriptions, target or topicStates change
 
 	// allAssignedVersion is the state in which hasUnassignedPartitions last found every initialized partition
 	// assigned. allInitializedVersion is the state in which requestInitialization last found every subscribed

@@ -31,9 +31,11 @@ type Core struct {
 	leader          ID // NoID if the leader of this epoch is not known.
 	leaderEndpoints []Endpoint
 	votedFor        Key
-	lost            EpochEnd // See Election.Lost.
-	savedElection   Election // The election state that Drain last asked the driver to store.
-	shuttingDown    bool     // A Shutdown input has arrived.
+	// lost is where the log ended before damage shortened it, or a later position. It is zero if the log
+	// lacks nothing, and becomes zero once the records have been fetched again.
+	lost          EpochEnd
+	savedElection Election // The election state that Drain last asked the driver to store.
+	shuttingDown  bool     // A Shutdown input has arrived.
 
 	now time.Time
 

@@ -83,7 +83,9 @@ type Topic struct {
 	ID         UUID
 	Partitions []*Partition
 
-	outOfOrder map[int32]*Partition // See putPartition. It is empty in a published image.
+	// outOfOrder holds the partitions that have arrived before their predecessors, by index, until those
+	// arrive. It is empty in a published image.
+	outOfOrder map[int32]*Partition
 }
 
 // Partition returns the partition with that index, or nil if there is none. t may be nil.

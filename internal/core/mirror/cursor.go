@@ -42,8 +42,9 @@ type Cursor struct {
 	copyEnd   int64
 	acceptGap bool
 	phase     cursorPhase
-	filling   bool // see isFilling
-	watch     watch
+	// filling is set until the copy reaches the source's high watermark for the first time.
+	filling bool
+	watch   watch
 
 	leaderEpoch             int32
 	logStart, highWatermark int64 // as the current leader has reported them; -1 if it has not

@@ -22,7 +22,7 @@ type Absence struct {
 	// MetadataOffset is an offset of the metadata log up to which the broker has stayed fenced. It is -1 in
 	// ZooKeeper mode, which has ISRChanges instead.
 	MetadataOffset int64
-	ISRChanges     int32 // see isrChanges
+	ISRChanges     int32 // how often leaders had changed the ISR when the absence was noted
 }
 
 // Membership is what a broker knows about the comings and goings of the others.

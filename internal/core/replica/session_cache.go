@@ -19,7 +19,7 @@ type Sessions struct {
 	shard, shards int32 // Each id leaves the remainder shard when it is divided by shards.
 	rand          *rand.Rand
 	byID          map[int32]*Session
-	removed       []*Session // see TakeRemoved
+	removed       []*Session // have left the cache and are unused; TakeRemoved empties it
 
 	byUse list.List // of *Session, the longest idle first
 	// A session is old once it is used more than idleLimit after its creation. A follower's young session is

@@ -33,17 +33,19 @@ type SessionPartition struct {
 	MaxBytes         int32
 	LeaderEpoch      int32        // -1: not checked
 	LastFetchedEpoch int32        // epoch of the last fetched record, -1: not checked
-	NoSpace          bool         // see FollowerFetch
+	NoSpace          bool         // The follower's disk had no space for the previous answer.
 	ExpiredLocally   batch.Offset // a number of offsets; see tags.ExpiredLocally
-	Continue         bool         // see tags.Continue
-	Attachment       any          // for the owner of the cache
-	turn             int64        // the place in the session's order, which a suspension does not change
-	idleResponses    int32
-	suspended        bool
-	highWater        batch.Offset
-	sentLogStart     batch.Offset
-	sentEnd          batch.Offset // the Span.Next of the latest answer; -1 if that was not pipelined
-	prev, next       *SessionPartition
+	// Continue says that FetchOffset only acknowledges records, and that the leader continues after those
+	// that it has sent. Each request that names the partition sets it anew.
+	Continue      bool
+	Attachment    any   // for the owner of the cache
+	turn          int64 // the place in the session's order, which a suspension does not change
+	idleResponses int32
+	suspended     bool
+	highWater     batch.Offset
+	sentLogStart  batch.Offset
+	sentEnd       batch.Offset // the Span.Next of the latest answer; -1 if that was not pipelined
+	prev, next    *SessionPartition
 }
 
 // Session holds the partitions that one client fetches, in the order in which they are read. The zero value

@@ -106,7 +106,7 @@ type Write struct {
 	Key
 	StateEpoch, LeaderEpoch int32
 	Start                   int64 // the new start offset; -1 leaves it unchanged
-	DeliveryComplete        int32 // see Plan.DeliveryComplete
+	DeliveryComplete        int32 // how many in-flight records will be Acknowledged or Archived
 	Batches                 []record.ShareBatch
 }
 

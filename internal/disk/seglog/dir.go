@@ -66,9 +66,11 @@ type Dir struct {
 	bootMu        sync.Mutex  // held while logdir.FileBootID or logdir.FileSyncedMarker changes
 	standalone    bool        // The Dir holds one standalone log: no lock, checkpoints or delayed deletion.
 
-	recentChunks recentChunks // see writeback.go
+	recentChunks recentChunks // the chunks that appends have completed last, to limit dirty bytes
 
-	lastRunSynced     bool     // see LastRunSyncedAllLogs
+	// lastRunSynced says that the last run had DirOptions.SyncsAllLogs, did not stop cleanly, and left no
+	// sign that the disk has lost synced writes. loadSyncedMarker sets it, and it never changes again.
+	lastRunSynced     bool
 	shortened         sync.Map // has the TopicPartition of each log that recovery has shortened
 	journalIncomplete bool     // The journal was damaged, empty or missing, or did not fit the segments.
 	owesSyncedMarker  bool     // logdir.FileSyncedMarker is yet to be created. bootMu guards this field.

@@ -64,7 +64,7 @@ const (
 	KindStop
 	KindPromotion
 	KindPosition
-	KindItem // see Scope
+	KindItem // an item of a Scope, which keeps what a failover cannot ask the source for
 )
 
 // Key is the key of a record in CheckpointPartition.

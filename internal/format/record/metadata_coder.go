@@ -18,7 +18,7 @@ type Tag struct {
 type coder struct {
 	b        []byte
 	decoding bool
-	lenient  bool  // see DecodeLeniently
+	lenient  bool  // Decoding accepts misplaced nulls and irregular tagged fields, for tools.
 	err      error // the first decoding error; after it, no more bytes are read
 }
 

@@ -37,7 +37,9 @@ type Broker struct {
 	metrics             *Metrics
 	state               serving.State
 	lastTxnOffsetCommit atomic.Int64 // in Unix milliseconds; see ShutdownLinger
-	mirrorFence         sync.Mutex   // see serveOffsetCommit
+	// mirrorFence is held while an image is published, and while a mirror's offset commit is checked and
+	// queued. So no commit from before a topic's seal can follow the promotion's.
+	mirrorFence sync.Mutex
 
 	stop chan struct{}
 	wg   sync.WaitGroup

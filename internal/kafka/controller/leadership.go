@@ -23,7 +23,9 @@ type leadership struct {
 	lastTick time.Time
 	// unreachableAt is when each broker last reported that its peers cannot reach it.
 	unreachableAt map[meta.NodeID]time.Time
-	givenUp       map[ident.TopicIDPartition]givenUp // see given_up.go
+	// givenUp has the leaderless partitions whose reassignment gives up all their replicas, and which await
+	// an unclean election. An entry ends with its leader epoch or its reassignment.
+	givenUp map[ident.TopicIDPartition]givenUp
 
 	nextTokenCheck    time.Time // When expired delegation tokens are next removed.
 	nextThrottleCheck time.Time // When a former balancer's throttles are next removed.

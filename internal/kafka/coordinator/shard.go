@@ -84,7 +84,9 @@ type shard[In Input[Out], Out any] struct {
 	appendedEnd  batch.Offset      // the offset after the last record that was loaded or appended
 	commitWaits  []commitWait[Out] // ordered by deadline
 
-	inheritedEnd batch.Offset // see Log.InheritedEnd
+	// inheritedEnd is where the log ended when this node became its leader, as of the load. A previous leader
+	// may have acknowledged any record before it.
+	inheritedEnd batch.Offset
 	progress     commitProgress
 	stall        *stall[In, Out] // nil unless commits have stopped; see stall.go
 

@@ -30,12 +30,13 @@ type Dir struct {
 
 	partitionCount     atomic.Int32 // partitions placed here
 	failed             atomic.Bool
-	stalled, probing   atomic.Bool                           // an operation hangs; probeSpace is running
-	checksUntilNotFull atomic.Int32                          // positive while the directory counts as full
-	errorLoggedMs      atomic.Int64                          // see shouldLog
-	loadedHW           map[ident.TopicPartition]batch.Offset // checkpointed high watermarks of unopened logs
-	postponedCount     atomic.Int32                          // len(postponed), for readers without the lock
-	unopenedRecovered  bool                                  // guarded by Set.placementMu
+	stalled, probing   atomic.Bool  // an operation hangs; probeSpace is running
+	checksUntilNotFull atomic.Int32 // positive while the directory counts as full
+	// errorLoggedMs is when an error that tends to repeat was last logged, or 0 if none has been.
+	errorLoggedMs     atomic.Int64
+	loadedHW          map[ident.TopicPartition]batch.Offset // checkpointed high watermarks of unopened logs
+	postponedCount    atomic.Int32                          // len(postponed), for readers without the lock
+	unopenedRecovered bool                                  // guarded by Set.placementMu
 
 	doubtFileMu    sync.Mutex                 // held while the file of doubts is written; guards the next two
 	savedDoubts    seglog.Doubts              // what that file holds at least
@@ -50,7 +51,7 @@ type Dir struct {
 	pendingFolders           chan []*partition.Partition // partitions whose folders createFolders must create
 	pendingFoldersOverflowed atomic.Bool                 // createFolders must then check all partitions
 
-	retentionDue chan struct{} // see ScheduleRetention
+	retentionDue chan struct{} // wakes the task that applies retention to the tiered copies
 
 	suspicions sync.Map // the suspicion of each log that awaits a check, by ident.TopicPartition
 	strays     []string // folder names; owned by the caller of SetAside and DeleteOldFolders

@@ -116,8 +116,8 @@ type Set struct {
 	stop               chan struct{}
 	wg                 sync.WaitGroup
 	anyFailed          atomic.Bool // a directory failed, now or before the start
-	anyUnreadable      atomic.Bool // see HasUnreadableLogs
-	anyDamaged         atomic.Bool // see HasDamagedLogs
+	anyUnreadable      atomic.Bool // The last call of UnreadableLogs found a log.
+	anyDamaged         atomic.Bool // It found such a log, or a replicated one with a hole or a gap.
 	assignmentsPending atomic.Bool // the next health check must call ReportAssignments
 	// metadataCurrent is set by RenameStrays, when the broker has first caught up with the metadata. A partition
 	// that becomes hosted later cannot have had a log here.
@@ -138,8 +138,10 @@ type Set struct {
 	// formerReplicas holds the folders of replicas that were moved away. placementMu guards it.
 	formerReplicas startup.Unassigned
 
-	doubts       map[ident.TopicPartition]replica.Doubt // see doubt.go
-	doubtsToSave atomic.Pointer[doubtList]              // replaced under placementMu
+	// doubts has the replicas that may lack records that they once had. Every directory stores all of them,
+	// and forgetSettledDoubts removes those that have ended.
+	doubts       map[ident.TopicPartition]replica.Doubt
+	doubtsToSave atomic.Pointer[doubtList] // replaced under placementMu
 }
 
 // Open locks and lists the directories, and reads no log. An unusable directory is left offline as long as

@@ -34,7 +34,7 @@ func extentOf(s *tiering.Segment, blocks []tiering.Block, i int) extent {
 type blockKey struct {
 	segment  [16]byte
 	from, to int64
-	head     bool // see layout.headKeyOf
+	head     bool // The key names only the block's bytes in its first compressed chunk.
 }
 
 // block is a verified run of batches from a remote segment.

@@ -30,7 +30,9 @@ type replica struct {
 	copying, confirming, deleting, restoring task
 
 	confirmed atomic.Pointer[segmentSet] // the copies of local segments that this broker has seen in its store
-	irregular atomic.Pointer[[][16]byte] // see needsChecksums; the latest segment comes first
+	// irregular has the ids of the last segments of which a block has failed matchesMetadata, the latest
+	// first. Their reads need checksums.
+	irregular atomic.Pointer[[][16]byte]
 
 	uploads  []*upload   // the unfinished copies of consecutive segments; they belong to the copying task
 	retrying atomic.Bool // The copying task has ended and left an upload unfinished.

@@ -14,7 +14,7 @@ const maxStreams = 16 << 10
 
 // streamKey names one client's reads of one partition.
 type streamKey struct {
-	client  any // see partition.RemoteRead.Reader
+	client  any // identifies the reader, so that readers get fair shares of the cache
 	replica *replica
 }
 

@@ -39,7 +39,7 @@ type Request struct {
 	resume           func(*Request) // set by Park
 	replyDuringFlush ReplyWriter    // holds an answer that began in the state requestFlushing
 
-	audit func(kmsg.Response) // see Auditor
+	audit func(kmsg.Response) // what the Auditor returned in Decode, or nil; Reply calls it
 }
 
 // The states of a Request. It begins as pending. If its handler returns without an answer, it is flushing

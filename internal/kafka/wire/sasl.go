@@ -46,7 +46,7 @@ type saslSession struct {
 	currentSecurity  func() *Security // called again to re-authenticate with current credentials
 	state            saslState
 	versionRequests  int  // ApiVersions requests before the handshake
-	skippedHandshake bool // see beginBareGSSAPI
+	skippedHandshake bool // The exchange began with a Kerberos token instead of a SaslHandshake.
 	mechanism        sasl.Mechanism
 	exchange         sasl.Exchange
 	expires          time.Time // zero if the session never expires

@@ -18,9 +18,11 @@ type Server struct {
 	nextID     atomic.Int64
 	longMutes  longMutes
 
-	budget                  budget
-	recentListingSize       [maxAPIKey + 1]atomic.Int64 // by API key; see recentReplySize
-	recentNamedMetadataSize atomic.Int64                // see recentReplySize
+	budget            budget
+	recentListingSize [maxAPIKey + 1]atomic.Int64 // by API key; see recentReplySize
+	// recentNamedMetadataSize estimates the size of a reply to a Metadata request that names its topics, from
+	// recent such replies.
+	recentNamedMetadataSize atomic.Int64
 
 	mu               sync.Mutex
 	slotsChanged     sync.Cond // broadcast when an accept loop may be able to continue or must end

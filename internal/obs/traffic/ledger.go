@@ -34,7 +34,7 @@ type Ledger struct {
 type account struct {
 	counts           ring
 	software         string
-	isNode           bool // see Meter.MarkAsNode
+	isNode           bool // A node has opened the connection, under the name of a console's user.
 	lastError        kerr.Code
 	throttle         time.Duration // the latest delay
 	throttledThrough int64         // the last interval in which throttle is reported

@@ -37,10 +37,10 @@ type Group struct {
 	ProtocolType      string // empty if the group has never had members
 	OffsetCount       int    // as the coordinator's list has it, or Unknown
 
-	Members      []Member // see LoadMembers
+	Members      []Member // empty until LoadMembers fills it in
 	MembersKnown bool
 	Refused      bool     // The group uses a topic that the user may not describe, so its members are not known.
-	Offsets      []Offset // see LoadLag; sorted by topic and partition
+	Offsets      []Offset // empty until LoadLag fills it in; sorted by topic and partition
 	OffsetsKnown bool
 }
 

@@ -27,9 +27,11 @@ const (
 
 // compiled is a schema whose references are resolved.
 type compiled struct {
-	root    *validator.Schema
-	terms   map[*validator.Schema]*term
-	dynamic map[string]*validator.Schema // see dynamicPlaces
+	root  *validator.Schema
+	terms map[*validator.Schema]*term
+	// dynamic has the dynamic anchors and references by location, if any such reference has a choice of
+	// targets. Otherwise it is empty.
+	dynamic map[string]*validator.Schema
 
 	// The library passes no context to its callbacks, so they find the budget here, and validations take
 	// turns.

@@ -13,7 +13,7 @@ import (
 // gives it. That registry has no metaschema: its parser, everit, reads only the keywords that it needs. The
 // rewritten schema is only compiled, never stored. The suite schema-formats compares it with everit.
 type repairer struct {
-	mentioned map[string]bool // see pointerTokens
+	mentioned map[string]bool // at least the names through which some $ref leads
 	ids       map[string]bool // those seen so far in the document
 	draft     int
 	// stored also excuses the faults without effect that everit refuses. A new schema must not have them,

@@ -24,7 +24,7 @@ const (
 	maxPunctuation  = 200_000    // separators, strings and opening brackets, which bound the syntax tree
 	maxFields       = 5000       // in one message
 	maxRanges       = 100        // extension ranges of one message
-	maxOptionWork   = 20_000_000 // see checkOptionWork
+	maxOptionWork   = 20_000_000 // fields and enum values to search, for all parts of options
 	maxNameSize     = 512        // bytes of a full name
 	maxNesting      = 64         // levels of brackets; parts of an option's name
 	maxSharedRanges = 8          // extension ranges in one statement with options, which each of them copies

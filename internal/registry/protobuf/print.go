@@ -38,7 +38,7 @@ type printer struct {
 	out         []byte
 	enums       map[protoreflect.FullName]*enum // those that options use
 	depth       int
-	optionsSize int   // see countOption
+	optionsSize int   // the bytes of all options that have been formatted so far
 	err         error // the first one
 }
 

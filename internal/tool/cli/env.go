@@ -45,7 +45,7 @@ type Env struct {
 // Tolerate is the only way to report an error and succeed. The last line of a failed command names the cause.
 type outcome struct {
 	strictOption atomic.Bool
-	isListing    atomic.Bool // see NoteListing
+	isListing    atomic.Bool // The command's job is its output, so it fails if that is lost.
 
 	failure, tolerated atomic.Pointer[error] // the first of each kind
 	connectFailure     atomic.Pointer[error] // the latest

@@ -115,7 +115,7 @@ func (r *Report) count(s Severity) (n int) {
 type examination struct {
 	security    *authn.Node               // nil if the configuration's security was not loaded
 	httpsStores *certs.Provider           // the HTTP listener's TLS stores; nil without HTTPS
-	rotator     *transport.AddressRotator // see plainNetwork
+	rotator     *transport.AddressRotator // the network without TLS; nil until plainNetwork creates it
 
 	Report
 	options        *Options

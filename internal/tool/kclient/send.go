@@ -42,7 +42,7 @@ type Sender struct {
 	maxBlock                      time.Duration
 
 	topicFound, topicCompacted bool
-	largestRecord              int64        // see NewSender; 0 if unknown
+	largestRecord              int64        // the largest MaxRecordSize that will be sent; 0 if unknown
 	maxBatchBytes              atomic.Int64 // the size at which a batch ends
 	// timestampAge is how far in the past the first record's timestamp was when the record was sent. It is added
 	// to the delivery timeout, because franz-go counts that timeout from a record's timestamp, and could

@@ -32,7 +32,7 @@ type Flag struct {
 
 	OnRepeat         Repeat
 	NeedsOneOf       []string // if not empty, the option is refused without one of these
-	SelectsJSONArray bool     // see cli.JSONFlag
+	SelectsJSONArray bool     // with this option, the command prints a JSON array
 }
 
 // Value returns a Flag that requires a value.

@@ -73,7 +73,7 @@ func createLog(path string) (os.FileInfo, error) {
 type logCopy struct {
 	file      *logFile
 	prefix    []byte
-	threshold int // see levelRank
+	threshold int // the levelRank of the lowest level that is copied
 }
 
 // logCopies writes each line to the files that it belongs in. A file's failure affects no other output.

@@ -14,12 +14,14 @@ import (
 // round is one pass over the cluster. Its groups' positions and its partitions' ends are as far apart in time
 // as it is long. So a long round is followed by a shorter one, which adds what has changed meanwhile.
 type round struct {
-	base      *backupfile.Manifest // of the backup or the round before; empty if there is none
-	manifest  *backupfile.Manifest
-	copies    []*partitionCopy
-	problems  []string        // other than stopped partitions
-	restoring map[string]bool // see leaveOutRenamedRestores
-	isFinal   bool            // The next round has failed, so nothing more may be copied.
+	base     *backupfile.Manifest // of the backup or the round before; empty if there is none
+	manifest *backupfile.Manifest
+	copies   []*partitionCopy
+	problems []string // other than stopped partitions
+	// restoring has the topics that a restore is filling under a new name, which the backup leaves out.
+	// leaveOutRenamedRestores replaces it.
+	restoring map[string]bool
+	isFinal   bool // The next round has failed, so nothing more may be copied.
 
 	positionsAt, lastRecordsAt time.Time
 }

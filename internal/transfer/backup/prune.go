@@ -25,7 +25,7 @@ type Pruned struct {
 // PruneOptions configure a prune.
 type PruneOptions struct {
 	Age    time.Duration
-	Forget func(topic string) bool // see backup.NewLastCopies
+	Forget func(topic string) bool // selects the topics whose past need not be kept; may be nil
 	DryRun bool                    // only count
 }
 

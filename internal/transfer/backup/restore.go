@@ -23,7 +23,7 @@ import (
 type RestoreOptions struct {
 	Backup backupfile.ID
 	Topics func(name string) bool // by their names in the backup; nil for all
-	Until  time.Time              // see backup.Timeline
+	Until  time.Time              // if not zero, the time to which the topics are restored
 	Rename map[string]string
 	Prefix string // for the names that Rename lacks
 	// SawTopics, unless nil, gets the names of all topics in the chosen backup, before anything is changed.

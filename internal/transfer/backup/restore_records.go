@@ -44,7 +44,7 @@ type replay struct {
 	unwritten map[*partitionRestore]backupfile.Chunk
 	fault     error // of the last pack that was damaged or missing
 	paced     time.Time
-	waitNoted bool                    // see awaitsUploads
+	waitNoted bool                    // The user has been told that the restore waits for uploads.
 	fail      context.CancelCauseFunc // ends the pass
 }
 

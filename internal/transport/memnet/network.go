@@ -17,7 +17,7 @@ type Network struct {
 	mu       sync.Mutex // guards everything in the package
 	changed  sync.Cond  // dialers wait here for a link or a host to come back
 	hosts    map[string]*Host
-	names    map[string][]string // see SetName
+	names    map[string][]string // the hosts that a dial of each name reaches, as SetName gave them
 	conns    map[*conn]struct{}
 	blocked  map[link]bool
 	refused  map[link]bool

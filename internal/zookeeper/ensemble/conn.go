@@ -55,10 +55,12 @@ type conn struct {
 	closeReason string
 	maxFrame    int  // small until the connection is admitted
 	admitted    bool // it has a session and any identity that the server requires
-	hasWaited   bool // see traceWait
+	hasWaited   bool // It has waited at globalOutstandingLimit. Only the first wait is logged.
 	sasl        zkauth.ServerExchange
 
-	holdsFrameSlot bool         // see clientMemory
+	// holdsFrameSlot is set while the connection holds or awaits one of clientMemory.frameSlots, which it
+	// needs to read a large request.
+	holdsFrameSlot bool
 	uploadDue      atomic.Int64 // while it reads in that slot, when it counts as stalled; else 0
 
 	// Owned by the engine.

@@ -17,7 +17,9 @@ type database struct {
 	digests  digestLog
 	history  zab.History
 	recovery *zklog.Recovery
-	blank    bool // see zab.Recovered
+	// blank says that the disk was empty at the start and may have been wiped (db.autocreate=false). Such a
+	// server does not vote until a leader has sent it a snapshot.
+	blank bool
 
 	epochBegan bool // the replayed log has the first transaction of an epoch
 }

@@ -31,9 +31,11 @@ type storage struct {
 	wake  chan struct{}
 
 	// Owned by the writer.
-	batch              zklog.Batch
-	config             configFiles
-	sinceSnapshotBegan int64 // see paceSnapshot
+	batch  zklog.Batch
+	config configFiles
+	// sinceSnapshotBegan estimates the bytes of the znodes that writes have replaced since the running
+	// snapshot began. paceSnapshot resets it when no snapshot holds any.
+	sinceSnapshotBegan int64
 }
 
 // diskWrite is a transaction to log or, if run is set, any other write.

@@ -57,7 +57,7 @@ type fetch struct {
 	replyNow              bool // A partition has a result that must be sent without waiting for minBytes.
 	convertedLimitReached bool // Messages converted for an old client have reached the reply's size limit.
 	isReread              bool // This is not the first read.
-	slowRemoteReader      bool // See noteSlowRemoteReader.
+	slowRemoteReader      bool // The consumer fetches too seldom for the cache to keep its remote records.
 	timedOut              bool // The request was resumed by its deadline.
 	// Records are copied into the reply while the connection's output has fewer bytes than copyLimit. After
 	// that, they are sent with sendfile where possible.

@@ -114,8 +114,10 @@ type Member struct {
 	active   activeController
 	requests requestPool
 
-	acceptedRollback atomic.Bool // see HasAcceptedRollback
-	suspended        bool        // by leaveIfStalled; used only by Run
+	// acceptedRollback is set when Run fails because of a harmless rollback, after which the next start
+	// continues.
+	acceptedRollback atomic.Bool
+	suspended        bool // by leaveIfStalled; used only by Run
 }
 
 // lock is a mutex whose waiters are served in order and can give up.
