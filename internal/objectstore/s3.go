@@ -37,7 +37,9 @@ type s3 struct {
 	options  minio.Options
 	client   atomic.Pointer[regionalClient]
 
-	refusesParts atomic.Bool // see Put
+	// refusesParts is set once the store has refused a step of a multipart upload. Put then sends whole
+	// objects, until one of those fails.
+	refusesParts atomic.Bool
 }
 
 // regionalClient signs its requests for one region.
@@ -52,8 +54,7 @@ func OpenS3(cfg *config.RemoteStore) (Store, error) {
 	if cfg.Endpoint != "" {
 		var err error
 		endpoint, err = url.Parse(cfg.Endpoint)
-		if err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" || endpoint.Host == "" ||
-			len(endpoint.Path) > 1 || endpoint.User != nil {
+		if err != nil || !isHTTPOrigin(endpoint) {
 			return nil, errors.New("the S3 endpoint must have the form http://HOST:PORT or https://HOST:PORT")
 		}
 	}
@@ -82,6 +83,12 @@ func OpenS3(cfg *config.RemoteStore) (Store, error) {
 		return nil, err
 	}
 	return s, nil
+}
+
+// isHTTPOrigin reports whether u names an HTTP or HTTPS server, without a path or a user.
+func isHTTPOrigin(u *url.URL) bool {
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	return isHTTP && u.Host != "" && len(u.Path) <= 1 && u.User == nil
 }
 
 // hostIn returns the host that the library is given for a region.

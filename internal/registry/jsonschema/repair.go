@@ -13,7 +13,7 @@ import (
 // gives it. That registry has no metaschema: its parser, everit, reads only the keywords that it needs. The
 // rewritten schema is only compiled, never stored. The suite schema-formats compares it with everit.
 type repairer struct {
-	mentioned map[string]bool // see pointerTokens
+	mentioned map[string]bool // at least the names through which some $ref leads
 	ids       map[string]bool // those seen so far in the document
 	draft     int
 	// stored also excuses the faults without effect that everit refuses. A new schema must not have them,
@@ -168,7 +168,10 @@ func (r *repairer) dropFaultyID(s map[string]any) {
 		key = "id"
 	}
 	id, isText := s[key].(string)
-	if !isText && r.stored || isText && r.ids[id] || strings.HasPrefix(id, "#/") {
+	hasExcusedType := !isText && r.stored
+	isDuplicate := isText && r.ids[id]
+	repeatsPath := strings.HasPrefix(id, "#/")
+	if hasExcusedType || isDuplicate || repeatsPath {
 		delete(s, key)
 	}
 	r.ids[id] = true

@@ -42,7 +42,7 @@ type Sender struct {
 	maxBlock                      time.Duration
 
 	topicFound, topicCompacted bool
-	largestRecord              int64        // see NewSender; 0 if unknown
+	largestRecord              int64        // the largest MaxRecordSize that will be sent; 0 if unknown
 	maxBatchBytes              atomic.Int64 // the size at which a batch ends
 	// timestampAge is how far in the past the first record's timestamp was when the record was sent. It is added
 	// to the delivery timeout, because franz-go counts that timeout from a record's timestamp, and could
@@ -180,14 +180,15 @@ func (s *Sender) prepareForRecord(rec *kgo.Record) error {
 		}
 	}
 	sizeBound, batchLimit := MaxRecordSize(rec), s.maxBatchBytes.Load()
+	lacksRequiredKey := s.topicCompacted && rec.Key == nil
+	needsManualBatches := sizeBound > batchLimit || batchLimit < minBatchBytes || lacksRequiredKey
 	switch {
 	case sizeBound > s.maxRequestBytes:
 		return recordTooLargeError(sizeBound, fmt.Sprintf("%d, which is the value of the max.request.size", s.maxRequestBytes))
 	case sizeBound > s.bufferMemory:
 		return recordTooLargeError(sizeBound, "the total memory buffer you have configured with the buffer.memory")
 	case s.manualBatches:
-	case s.largestRecord == 0 && (sizeBound > batchLimit || batchLimit < minBatchBytes || s.topicCompacted &&
-		rec.Key == nil):
+	case s.largestRecord == 0 && needsManualBatches:
 		s.manualBatches = true
 		if err := s.replaceClient(); err != nil {
 			s.manualBatches = false
