@@ -64,8 +64,8 @@ func TestBatches_AreRecoveredInOrder(t *testing.T) {
 func TestCommit_RefusesInvalidBatch(t *testing.T) {
 	s := openStore(t, vfs.NewMem())
 	for _, c := range []struct {
-		txns      [][]byte
-		treeAfter string
+		txns [][]byte
+		want string
 	}{
 		{[][]byte{testTxn(1, 5), make([]byte, txnHeaderSize-1)}, "a transaction of 31 bytes"},
 		{[][]byte{testTxn(2, 5), testTxn(2, 5)}, "after 0x2"},
@@ -75,8 +75,8 @@ func TestCommit_RefusesInvalidBatch(t *testing.T) {
 		for _, data := range c.txns {
 			b.Add(encodedTxn(data))
 		}
-		if err := s.Commit(&b); err == nil || !strings.Contains(err.Error(), c.treeAfter) {
-			t.Errorf("got %v, want an error with %q", err, c.treeAfter)
+		if err := s.Commit(&b); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("got %v, want an error with %q", err, c.want)
 		}
 	}
 	for zxid := range jute.Zxid(3) {

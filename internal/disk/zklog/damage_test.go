@@ -72,7 +72,7 @@ func TestDamage(t *testing.T) {
 		name        string
 		dataFile    string
 		change      func(t *testing.T, b []byte) []byte
-		treeAfter   jute.Zxid // The last zxid that is recovered, or 0 if the start is refused.
+		want        jute.Zxid // The last zxid that is recovered, or 0 if the start is refused.
 		namedRecord jute.Zxid // The record that the error or the warning names.
 	}{
 		{"a flipped bit in the middle of the newest log", "log.15", func(t *testing.T, b []byte) []byte {
@@ -143,7 +143,7 @@ func TestDamage(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if c.dataFile == "log.b" && c.treeAfter == 0 { // The log is needed only without the snapshot that covers it.
+			if c.dataFile == "log.b" && c.want == 0 { // The log is needed only without the snapshot that covers it.
 				if err := fsys.Remove("/d/version-2/snapshot.14"); err != nil {
 					t.Fatal(err)
 				}
@@ -158,24 +158,24 @@ func TestDamage(t *testing.T) {
 			var got fakeTree
 			s := openStore(t, fsys)
 			rec, err := s.Recover(&got)
-			if c.treeAfter == 0 {
+			if c.want == 0 {
 				if !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), fmt.Sprintf("%s: offset %d:", path, offset)) {
 					t.Fatalf("Recover() = %v; want ErrCorrupt at offset %d of %s", err, offset, path)
 				}
 				return
 			}
-			if err != nil || rec.LastZxid != c.treeAfter || got != treeAfter(c.treeAfter) {
-				t.Fatalf("Recover() = %+v, %v; want the last zxid %v and its tree", rec, err, c.treeAfter)
+			if err != nil || rec.LastZxid != c.want || got != treeAfter(c.want) {
+				t.Fatalf("Recover() = %+v, %v; want the last zxid %v and its tree", rec, err, c.want)
 			}
 			if c.namedRecord != 0 && (len(rec.Warnings) != 1 || !strings.Contains(rec.Warnings[0], fmt.Sprintf("%s: offset %d:", path, offset))) {
 				t.Errorf("Recover() warns %q; want one warning for offset %d of %s",
 					rec.Warnings, offset, path)
 			}
-			if err := errors.Join(s.Append(testTxn(c.treeAfter+1, 5)), s.Sync(), s.Close()); err != nil {
+			if err := errors.Join(s.Append(testTxn(c.want+1, 5)), s.Sync(), s.Close()); err != nil {
 				t.Fatal(err)
 			}
 			s = openStore(t, fsys)
-			if rec, err = s.Recover(&got); err != nil || rec.LastZxid != c.treeAfter+1 || len(rec.Warnings) > 0 {
+			if rec, err = s.Recover(&got); err != nil || rec.LastZxid != c.want+1 || len(rec.Warnings) > 0 {
 				t.Errorf("the next start: %+v %v", rec, err)
 			}
 		})
@@ -208,10 +208,10 @@ func TestDamage_LaterEpoch(t *testing.T) {
 // Valid records after a damaged one are found even if the records are larger than the read buffer.
 func TestDamage_LargeRecords(t *testing.T) {
 	for _, c := range []struct {
-		name      string
-		size      int
-		change    func(b []byte, records []int64) []byte
-		treeAfter jute.Zxid
+		name   string
+		size   int
+		change func(b []byte, records []int64) []byte
+		want   jute.Zxid
 	}{
 		{"a flipped bit", 400 << 10, func(b []byte, r []int64) []byte { b[r[1]+200<<10] ^= 1; return b }, 0},
 		{"a page of zeros", 400 << 10, func(b []byte, r []int64) []byte { clear(b[r[1]+100<<10:][:8<<10]); return b }, 0},
@@ -238,14 +238,14 @@ func TestDamage_LargeRecords(t *testing.T) {
 		var got fakeTree
 		rec, err := s.Recover(&got)
 		switch {
-		case c.treeAfter == 0:
+		case c.want == 0:
 			if !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), fmt.Sprintf("log.1: offset %d:", starts[1])) {
 				t.Errorf("%s: Recover() = %+v, %v; want ErrCorrupt at offset %d of log.1",
 					c.name, rec, err, starts[1])
 			}
-		case err != nil || rec.LastZxid != c.treeAfter || got != treeAfter(c.treeAfter):
+		case err != nil || rec.LastZxid != c.want || got != treeAfter(c.want):
 			t.Errorf("%s: Recover() = %+v, %v; want the last zxid %v and its tree",
-				c.name, rec, err, c.treeAfter)
+				c.name, rec, err, c.want)
 		}
 	}
 }

@@ -91,9 +91,9 @@ func TestScan_StopsAtIncompleteRecord(t *testing.T) {
 	}
 	last := records[2]
 	for name, c := range map[string]struct {
-		change    func(b []byte) []byte
-		treeAfter int
-		bad       bool
+		change func(b []byte) []byte
+		want   int
+		bad    bool
 	}{
 		"empty":              {func([]byte) []byte { return nil }, 0, true},
 		"zeros":              {func([]byte) []byte { return make([]byte, 50) }, 0, true},
@@ -110,7 +110,7 @@ func TestScan_StopsAtIncompleteRecord(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := scanAll(path)
-		if len(got) != c.treeAfter || errors.Is(err, ErrCorrupt) != c.bad || err != nil && !c.bad {
+		if len(got) != c.want || errors.Is(err, ErrCorrupt) != c.bad || err != nil && !c.bad {
 			t.Errorf("%s: %d records, %v", name, len(got), err)
 		}
 		if err := Rewrite(path, path+name); (err != nil) != c.bad {

@@ -15,9 +15,9 @@ import (
 // Open refuses invalid options and misplaced files, and its error says what to do.
 func TestOpen_RefusesInvalidSetup(t *testing.T) {
 	for _, c := range []struct {
-		opts      Options
-		files     []string
-		treeAfter string
+		opts  Options
+		files []string
+		want  string
 	}{
 		{Options{}, nil, "dataDir is not set"},
 		{Options{DataDir: "/d", Compression: "lz4"}, nil, "use gz or snappy"},
@@ -39,7 +39,7 @@ func TestOpen_RefusesInvalidSetup(t *testing.T) {
 		}
 		c.opts.FS = fsys
 		s, err := Open(c.opts)
-		if c.treeAfter == "" && err == nil {
+		if c.want == "" && err == nil {
 			if _, err := Open(c.opts); err == nil {
 				t.Error("a second Open succeeded on a locked directory")
 			}
@@ -48,8 +48,8 @@ func TestOpen_RefusesInvalidSetup(t *testing.T) {
 			}
 			continue
 		}
-		if err == nil || !strings.Contains(err.Error(), c.treeAfter) {
-			t.Errorf("%+v: Open() = %v; want an error with %q, or nil if that is empty", c, err, c.treeAfter)
+		if err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%+v: Open() = %v; want an error with %q, or nil if that is empty", c, err, c.want)
 		}
 	}
 }

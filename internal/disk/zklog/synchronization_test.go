@@ -35,9 +35,9 @@ const epoch1, epoch2, epoch3 jute.Zxid = 1 << 32, 2 << 32, 3 << 32
 
 func TestLoadEpochs(t *testing.T) {
 	for name, c := range map[string]struct {
-		files     map[string]string
-		treeAfter Epochs
-		refusal   string
+		files   map[string]string
+		want    Epochs
+		refusal string
 	}{
 		"missing":          {nil, Epochs{2, 2}, ""},
 		"edited":           {map[string]string{"acceptedEpoch": "7\r\n", "currentEpoch": "5\n"}, Epochs{7, 5}, ""},
@@ -54,9 +54,9 @@ func TestLoadEpochs(t *testing.T) {
 			must(t, vfs.WriteFile(fsys, "/d/version-2/"+file, []byte(text)))
 		}
 		got, err := s.LoadEpochs()
-		if got != c.treeAfter || (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
+		if got != c.want || (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
 			t.Errorf("%s: LoadEpochs() = %+v, %v; want %+v and an error with %q, or nil if that is empty",
-				name, got, err, c.treeAfter, c.refusal)
+				name, got, err, c.want, c.refusal)
 		}
 		if stored, _ := openStore(t, fsys.AfterPowerLoss(0)).readEpochs(); err == nil && stored != got {
 			t.Errorf("%s: %+v after a power cut", name, stored)
@@ -83,7 +83,7 @@ func TestReadDiff(t *testing.T) {
 	for name, c := range map[string]struct {
 		after, through jute.Zxid
 		maxBytes       int64
-		treeAfter      []jute.Zxid // The base, then the entries. nil means ErrNotFound.
+		want           []jute.Zxid // The base, then the entries. nil means ErrNotFound.
 	}{
 		"up to date":         {epoch3 + 2, epoch3 + 2, 0, []jute.Zxid{epoch3 + 2}},
 		"ahead":              {epoch3 + 9, epoch3 + 1, 0, []jute.Zxid{epoch3 + 1}},
@@ -100,9 +100,9 @@ func TestReadDiff(t *testing.T) {
 		for _, e := range entries {
 			got = append(got, EntryZxid(e.Data))
 		}
-		if c.treeAfter == nil && !errors.Is(err, ErrNotFound) || c.treeAfter != nil && !slices.Equal(got, c.treeAfter) {
+		if c.want == nil && !errors.Is(err, ErrNotFound) || c.want != nil && !slices.Equal(got, c.want) {
 			t.Errorf("%s: ReadDiff() = %v, %v; want %v, or ErrNotFound if that is empty",
-				name, got, err, c.treeAfter)
+				name, got, err, c.want)
 		}
 	}
 }
