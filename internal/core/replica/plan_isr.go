@@ -114,8 +114,8 @@ func (l *Leader) belongsInISR(v *View, f *follower) bool {
 	}
 	// Below min.insync.replicas only a join moves the high watermark. A follower without space needs that,
 	// because retention stops there. Others first catch up: if elected, they would drop the rest of the log.
-	hasCopiedEnough := l.mayJoin(v, f) && (f.caughtUp(v) || l.joinsCommit(v))
-	return hasCopiedEnough && f.positionIsCurrent(v) && !f.join.active(v.Now, f.BrokerEpoch)
+	qualifies := l.mayJoin(v, f) && (f.caughtUp(v) || l.joinsCommit(v))
+	return qualifies && f.positionIsCurrent(v) && !f.join.active(v.Now, f.BrokerEpoch)
 }
 
 // joinsCommit reports whether the ISR is below min.insync.replicas, and reaches it with the followers that
