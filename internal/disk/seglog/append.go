@@ -328,5 +328,9 @@ func (l *Log) RollWithoutSnapshot(now int64) error {
 	if err := l.prepareForChange(); err != nil || l.active() == nil || l.active().size.Load() == 0 {
 		return err
 	}
+	// If the disk is too full even for this, the caller's deletion is what frees it.
+	if err := l.end.removePartialWrite(l.active()); err != nil && !vfs.IsFull(err) {
+		return l.wrapErr("roll", err)
+	}
 	return l.wrapErr("roll", l.addSegment(now, l.EndOffset()))
 }

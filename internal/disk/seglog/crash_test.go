@@ -12,30 +12,37 @@ import (
 	"github.com/kalda/kalda/internal/format/logdir"
 )
 
-func TestRollRemovesTheBytesOfAFailedWrite(t *testing.T) {
+// A write fails halfway, and so does the truncation after it.
+func TestSealedSegmentHasNoBytesOfAFailedWrite(t *testing.T) {
 	t.Parallel()
-	m := vfs.NewMem()
-	f := vfstest.NewFaults(m)
-	d := openDir(t, f)
-	l := openLog(t, d)
-	kept, refused := oneBatch(t, 0, 2, 1000, 0), oneBatch(t, 2, 2, 1001, 0)
-	if err := l.Append(1_000_000, kept); err != nil {
-		t.Fatal(err)
-	}
-	f.Fail(vfstest.OpWrite, ".log", 1, vfstest.Fault{Err: syscall.ENOSPC, Short: len(refused) - 1})
-	f.Fail(vfstest.OpTruncate, ".log", 1, vfstest.Fault{Err: syscall.ENOSPC})
-	if err := l.Append(1_000_000, refused); !errors.Is(err, syscall.ENOSPC) {
-		t.Fatalf("Append() = %v; want ENOSPC", err)
-	}
-	if err := l.Roll(1_000_000); err != nil {
-		t.Fatal(err)
-	}
-	info, err := m.Stat(l.Path() + "/00000000000000000000.log")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if info.Size() != int64(len(kept)) {
-		t.Errorf("the sealed segment has %d bytes; want %d, those of the first batch", info.Size(), len(kept))
+	const now = 1_000_000
+	for name, seal := range map[string]func(*Log) error{
+		"Roll":                func(l *Log) error { return l.Roll(now) },
+		"RollWithoutSnapshot": func(l *Log) error { return l.RollWithoutSnapshot(now) },
+		"Close":               (*Log).Close,
+	} {
+		m := vfs.NewMem()
+		f := vfstest.NewFaults(m)
+		l := openLog(t, openDir(t, f))
+		kept, refused := oneBatch(t, 0, 2, 1000, 0), oneBatch(t, 2, 2, 1001, 0)
+		if err := l.Append(now, kept); err != nil {
+			t.Fatal(err)
+		}
+		f.Fail(vfstest.OpWrite, ".log", 1, vfstest.Fault{Err: syscall.ENOSPC, Short: len(refused) - 1})
+		f.Fail(vfstest.OpTruncate, ".log", 1, vfstest.Fault{Err: syscall.ENOSPC})
+		if err := l.Append(now, refused); !errors.Is(err, syscall.ENOSPC) {
+			t.Fatalf("Append() = %v; want ENOSPC", err)
+		}
+		if err := seal(l); err != nil {
+			t.Fatalf("%s() = %v; want nil", name, err)
+		}
+		info, err := m.Stat(l.Path() + "/00000000000000000000.log")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if info.Size() != int64(len(kept)) {
+			t.Errorf("after %s, the segment has %d bytes; want the first batch's %d", name, info.Size(), len(kept))
+		}
 	}
 }
 

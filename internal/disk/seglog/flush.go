@@ -197,6 +197,9 @@ func (l *Log) sealAndFlush() error {
 	if err := l.prepareForChange(); err != nil {
 		return err
 	}
+	if err := l.removePartialWriteDurably(); err != nil {
+		return l.wrapErr("close", err)
+	}
 	if err := l.active().seal(); err != nil {
 		return l.wrapErr("close", err)
 	}
@@ -217,6 +220,18 @@ func (l *Log) sealAndFlush() error {
 		return err
 	}
 	return l.wrapErr("close", l.removeJournalMarker())
+}
+
+// removePartialWriteDurably keeps a clean start from finding the bytes of a failed write. A flush would not
+// sync the truncation, because the segment's size has not changed.
+func (l *Log) removePartialWriteDurably() error {
+	if !l.end.needsTruncation() {
+		return nil
+	}
+	if err := l.end.removePartialWrite(l.active()); err != nil {
+		return err
+	}
+	return l.failOnSyncError(l.active().syncBatches())
 }
 
 // markClosed makes the log refuse all changes, and closes its files. The caller holds mu.

@@ -44,7 +44,7 @@ func (e *logEnd) beginTruncation() {
 func (e *logEnd) truncationCount() int64 { return e.truncations.Load() }
 
 // write writes b at position size, the end of the active segment s. If the write fails, it truncates whatever
-// was written. If the truncation fails too, the next write or roll repeats it.
+// was written. If the truncation fails too, the next write, roll or close repeats it.
 func (e *logEnd) write(s *segment, b []byte, size int64) error {
 	if err := e.removePartialWrite(s); err != nil {
 		return err
@@ -60,6 +60,8 @@ func (e *logEnd) write(s *segment, b []byte, size int64) error {
 	e.hasPartialWrite = err != nil && h.Truncate(size) != nil
 	return err
 }
+
+func (e *logEnd) needsTruncation() bool { return e.hasPartialWrite }
 
 // removePartialWrite truncates the bytes that a failed write may have left in the active segment s.
 func (e *logEnd) removePartialWrite(s *segment) error {
