@@ -1,57 +1,27 @@
-// Command chart writes the chart and the first table of docs/reference/performance.md from the files in
-// bench/results. Run it in the repository's root.
+// Command chart writes the chart and the first tables of docs/reference/performance.md and of
+// bench/results/README.md from the runs in bench/results. Run it in the repository's root.
 package main
 
 import (
+	"fmt"
 	"io/fs"
 	"log"
 	"os"
-	"strconv"
 	"strings"
 )
 
 const (
-	chartFile  = "docs/reference/performance.svg"
-	pageFile   = "docs/reference/performance.md"
-	resultsDir = "bench/results/"
+	chartFile   = "docs/reference/performance.svg"
+	pageFile    = "docs/reference/performance.md"
+	resultsDir  = "bench/results/"
+	detailsFile = resultsDir + "README.md"
 )
 
-// bar is one figure of one row of a benchmark.
-type bar struct{ label, row, figure string }
-
-type group struct {
-	title string
-	bars  []bar
-}
-
-// groups lists what the chart shows. A bar without a result is left out.
-var groups = []group{
-	{"Three Kafka nodes on loopback", []bar{
-		{"small writes", "produce-sync-12", "records/s"},
-		{"small writes, both synced", "both-synced-produce-sync-12", "records/s"},
-		{"64 KiB batches", "produce-64k", "records/s"},
-		{"64 KiB batches, both synced", "both-synced-produce-64k", "records/s"},
-		{"Java consumers", "java-group", "records/s"},
-	}},
-	{"Three Kafka nodes, 20 ms apart, Apache tuned", []bar{
-		{"small writes", "rtt20-small-writes", "writes/s"},
-		{"transactions", "rtt20-transactions", "transactions/s"},
-		{"a distant consumer", "rtt20-consume", "records/s"},
-	}},
-	{"The same, with the logs on a tmpfs", []bar{
-		{"64 KiB batches, 1 partition", "rtt20-produce-64k-1", "records/s"},
-		{"64 KiB batches, 12 partitions", "rtt20-produce-64k-12", "records/s"},
-		{"480 KiB batches, 1 partition", "rtt20-bulk-1", "records/s"},
-		{"480 KiB batches, 12 partitions", "rtt20-bulk-12", "records/s"},
-		{"new replicas, 1 partition", "rtt20-refill-1", "MB/s"},
-		{"new replicas, 12 partitions", "rtt20-refill-12", "MB/s"},
-	}},
-	{"Three ZooKeeper servers", []bar{
-		{"64 synchronous writers", "64 writers", "requests/s"},
-		{"pipelined writes", "pipelined writes", "requests/s"},
-		{"pipelined writes, 20 ms apart", "rtt20-writes", "requests/s"},
-	}},
-}
+// The generated part of a page lies between these lines.
+const (
+	tableBegin = "<!-- go run ./bench/chart writes this table. -->\n"
+	tableEnd   = "<!-- End of the generated table. -->\n"
+)
 
 func main() {
 	files, err := generate(os.DirFS("."))
@@ -65,18 +35,37 @@ func main() {
 	}
 }
 
-// generate returns the chart and the page, by their paths.
+// generate returns the chart and the pages, by their paths.
 func generate(repository fs.FS) (map[string][]byte, error) {
 	all, err := readResults(repository)
 	if err != nil {
 		return nil, err
 	}
-	oldPage, err := fs.ReadFile(repository, pageFile)
+	chart, err := draw(all)
 	if err != nil {
 		return nil, err
 	}
-	page, err := withTable(string(oldPage), all)
-	return map[string][]byte{chartFile: draw(all.ratios()), pageFile: []byte(page)}, err
+	files := map[string][]byte{chartFile: chart}
+	for path, table := range map[string]string{pageFile: all.headlineTable(), detailsFile: all.detailedTable()} {
+		page, err := fs.ReadFile(repository, path)
+		if err != nil {
+			return nil, err
+		}
+		if files[path], err = withTable(string(page), table); err != nil {
+			return nil, fmt.Errorf("%s: %w", path, err)
+		}
+	}
+	return files, nil
+}
+
+// withTable returns the page with its generated part replaced.
+func withTable(page, table string) ([]byte, error) {
+	before, rest, _ := strings.Cut(page, tableBegin)
+	_, after, found := strings.Cut(rest, tableEnd)
+	if !found {
+		return nil, fmt.Errorf("the line %q or %q is missing", tableBegin, tableEnd)
+	}
+	return []byte(before + tableBegin + table + tableEnd + after), nil
 }
 
 type figureID struct{ row, figure string }
@@ -125,14 +114,4 @@ func (all results) add(file, text string) {
 			}
 		}
 	}
-}
-
-func (all results) ratios() map[figureID]float64 {
-	ratios := map[figureID]float64{}
-	for id, r := range all {
-		if value, err := strconv.ParseFloat(r.ratio, 64); err == nil {
-			ratios[id] = value
-		}
-	}
-	return ratios
 }

@@ -2,15 +2,8 @@ package main
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
-)
-
-// The generated part of the page lies between these lines.
-const (
-	tableBegin = "<!-- go run ./bench/chart writes this table. -->\n"
-	tableEnd   = "<!-- End of the generated table. -->\n"
 )
 
 const tableHeader = `
@@ -18,20 +11,52 @@ const tableHeader = `
 |---|---|--:|--:|--:|--:|--:|--:|--:|---|
 `
 
-// tableGroups lists what the table shows: the chart's rows, and then those that compare unlike settings or
-// CPU time.
-var tableGroups = slices.Concat(groups, []group{
-	{"Kalda synced, Apache not", []bar{
+// line is one figure of one row of a benchmark.
+type line struct{ label, row, figure string }
+
+type group struct {
+	title string
+	lines []line
+}
+
+// groups lists what the detailed table shows.
+var groups = []group{
+	{"Three Kafka nodes on loopback", []line{
+		{"small writes", "produce-sync-12", "records/s"},
+		{"small writes, both synced", "both-synced-produce-sync-12", "records/s"},
+		{"64 KiB batches", "produce-64k", "records/s"},
+		{"64 KiB batches, both synced", "both-synced-produce-64k", "records/s"},
+		{"Java consumers", "java-group", "records/s"},
+	}},
+	{"Three Kafka nodes, 20 ms apart, Apache tuned", []line{
+		{"small writes", "rtt20-small-writes", "writes/s"},
+		{"transactions", "rtt20-transactions", "transactions/s"},
+		{"a distant consumer", "rtt20-consume", "records/s"},
+	}},
+	{"The same, with the logs on a tmpfs", []line{
+		{"64 KiB batches, 1 partition", "rtt20-produce-64k-1", "records/s"},
+		{"64 KiB batches, 12 partitions", "rtt20-produce-64k-12", "records/s"},
+		{"480 KiB batches, 1 partition", "rtt20-bulk-1", "records/s"},
+		{"480 KiB batches, 12 partitions", "rtt20-bulk-12", "records/s"},
+		{"new replicas, 1 partition", "rtt20-refill-1", "MB/s"},
+		{"new replicas, 12 partitions", "rtt20-refill-12", "MB/s"},
+	}},
+	{"Three ZooKeeper servers", []line{
+		{"64 synchronous writers", "64 writers", "requests/s"},
+		{"pipelined writes", "pipelined writes", "requests/s"},
+		{"pipelined writes, 20 ms apart", "rtt20-writes", "requests/s"},
+	}},
+	{"Kalda synced, Apache not", []line{
 		{"small writes", "synced-produce-sync-12", "records/s"},
 		{"small writes, secured as by `kalda init`", "init-produce-sync-12", "records/s"},
 	}},
-	{"Many clients with little traffic each", fleetBars("fleet-")},
-	{"The same, secured as by `kalda init`; only Kalda syncs", fleetBars("init-fleet-")},
-})
+	{"Many clients with little traffic each", fleetLines("fleet-")},
+	{"The same, secured as by `kalda init`; only Kalda syncs", fleetLines("init-fleet-")},
+}
 
-func fleetBars(prefix string) []bar {
+func fleetLines(prefix string) []line {
 	const cpu = "CPU µs/operation"
-	return []bar{
+	return []line{
 		{"a record read by one of 120 groups", prefix + "apps", cpu},
 		{"a record read by a consumer of 720 partitions", prefix + "wide", cpu},
 		{"a record read by one of 200 consumers", prefix + "fanout", cpu},
@@ -40,43 +65,38 @@ func fleetBars(prefix string) []bar {
 		{"a search by time in 720 partitions", prefix + "by-time", cpu},
 		{"the metadata of 720 partitions", prefix + "metadata", cpu},
 		{"the metadata of 7,200 partitions", prefix + "metadata-7200", cpu},
-		{"the ends of 720 partitions", prefix + "ends", cpu},
-		{"the ends of 7,200 partitions", prefix + "ends-7200", cpu},
+		{"ListOffsets (latest) for 720 partitions", prefix + "ends", cpu},
+		{"ListOffsets (latest) for 7,200 partitions", prefix + "ends-7200", cpu},
 	}
 }
 
-// withTable returns the page with its generated table replaced. A row without a result is left out.
-func withTable(page string, all results) (string, error) {
-	before, rest, _ := strings.Cut(page, tableBegin)
-	_, after, found := strings.Cut(rest, tableEnd)
-	if !found {
-		return "", fmt.Errorf("%s lacks the line %q or %q", pageFile, tableBegin, tableEnd)
-	}
+// detailedTable leaves out a row without a result.
+func (all results) detailedTable() string {
 	var table strings.Builder
-	for _, g := range tableGroups {
+	for _, g := range groups {
 		title := "| **" + g.title + "** | | | | | | | | | |\n"
-		for _, b := range g.bars {
-			r, ok := all[figureID{b.row, b.figure}]
+		for _, l := range g.lines {
+			r, ok := all[figureID{l.row, l.figure}]
 			if !ok {
 				continue
 			}
-			run := fmt.Sprintf("[%.10s](../../%s%s)", r.file, resultsDir, r.file)
+			run := fmt.Sprintf("[%.10s](%[1]s)", r.file)
 			cells := []string{
-				b.label, b.figure, withCommas(r.kalda), withCommas(r.apache),
-				r.ratio, r.lowest, r.highest, r.control, all.cpuRatio(b), run,
+				l.label, l.figure, withCommas(r.kalda), withCommas(r.apache),
+				r.ratio, r.lowest, r.highest, r.control, all.cpuRatio(l), run,
 			}
 			fmt.Fprintf(&table, "%s| %s |\n", title, strings.Join(cells, " | "))
 			title = ""
 		}
 	}
-	return before + tableBegin + tableHeader + table.String() + "\n" + tableEnd + after, nil
+	return tableHeader + table.String() + "\n"
 }
 
-// cpuRatio returns the ratio of the CPU time for one of the things that a bar counts.
-func (all results) cpuRatio(b bar) string {
-	thing := strings.TrimSuffix(strings.TrimSuffix(b.figure, "/s"), "s")
+// cpuRatio returns the ratio of the CPU time for one of the things that a line counts.
+func (all results) cpuRatio(l line) string {
+	thing := strings.TrimSuffix(strings.TrimSuffix(l.figure, "/s"), "s")
 	for _, unit := range []string{"CPU µs/", "CPU us/"} {
-		if r, ok := all[figureID{b.row, unit + thing}]; ok {
+		if r, ok := all[figureID{l.row, unit + thing}]; ok {
 			return r.ratio
 		}
 	}
