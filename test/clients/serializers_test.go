@@ -108,6 +108,7 @@ type serializersTest struct {
 	target
 	url       string
 	userFile  string // in librdkafka's format; empty for a plaintext node
+	toolsFile string // the same with the registry's address, for kalda produce and consume
 	options   []kgo.Opt
 	srOptions []sr.ClientOpt
 	clients   map[string]serdeClient
@@ -140,8 +141,19 @@ func TestSecuredSerializers(t *testing.T) {
 	}
 	s := serializersTest{target: target{Env: e, address: n.address}, url: n.registry}
 	s.userFile = n.createUser(t, "shop", clientFormat{name: "librdkafka"}, rights...)
-	suite.Must(t, s.logIn())
+	suite.Must(t, s.logIn(), s.writeToolsFile())
 	s.check(t)
+}
+
+// writeToolsFile copies the user's file and adds the registry's address, which librdkafka would refuse.
+// Kalda's tools send a file's login only to the registry that the file names.
+func (s *serializersTest) writeToolsFile() error {
+	text, err := os.ReadFile(s.userFile)
+	if err != nil {
+		return err
+	}
+	s.toolsFile = s.userFile + ".tools"
+	return os.WriteFile(s.toolsFile, fmt.Appendf(text, "schema.registry.url=%s\n", s.url), 0o600)
 }
 
 // logIn gives franz-go's clients the login and the certificates of the user's file.
@@ -238,8 +250,8 @@ func (s *serializersTest) evolve(t *testing.T, l language, writer string) string
 
 func (s *serializersTest) kalda(args ...string) (string, error) {
 	command := append([]string{s.Kalda}, args...)
-	if s.userFile != "" {
-		command = append(command, "--command-config", s.userFile)
+	if s.toolsFile != "" {
+		command = append(command, "--command-config", s.toolsFile)
 	}
 	return s.Output(s.Work, nil, append(command, "-b", s.address, "--schema-registry", s.url)...)
 }
