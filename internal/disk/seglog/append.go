@@ -259,7 +259,7 @@ func (l *Log) roll(now int64, base batch.Offset) error {
 func (l *Log) sealAndAddSegment(now int64, base batch.Offset) error {
 	s := l.active()
 	// A load takes the size of a sealed segment from its file.
-	if err := l.end.removePartialWrite(s); err != nil {
+	if err := l.removePartialWriteDurably(); err != nil {
 		return err
 	}
 	// A power loss could leave a gap after the old segment. If recovery would take that gap for the result of
@@ -328,8 +328,8 @@ func (l *Log) RollWithoutSnapshot(now int64) error {
 	if err := l.prepareForChange(); err != nil || l.active() == nil || l.active().size.Load() == 0 {
 		return err
 	}
-	// If the disk is too full even for this, the caller's deletion is what frees it.
-	if err := l.end.removePartialWrite(l.active()); err != nil && !vfs.IsFull(err) {
+	// If the disk is too full even for this, the bytes stay in the segment until the caller deletes it.
+	if err := l.removePartialWriteDurably(); err != nil && !vfs.IsFull(err) {
 		return l.wrapErr("roll", err)
 	}
 	return l.wrapErr("roll", l.addSegment(now, l.EndOffset()))

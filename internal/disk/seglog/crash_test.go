@@ -3,6 +3,7 @@ package seglog
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"syscall"
 	"testing"
 
@@ -42,6 +43,62 @@ func TestSealedSegmentHasNoBytesOfAFailedWrite(t *testing.T) {
 		}
 		if info.Size() != int64(len(kept)) {
 			t.Errorf("after %s, the segment has %d bytes; want the first batch's %d", name, info.Size(), len(kept))
+		}
+	}
+}
+
+// appendHalfway makes an append of two batches fail within the second one.
+func appendHalfway(t *testing.T, f *vfstest.Faults, l *Log) {
+	t.Helper()
+	end := l.EndOffset()
+	first, second := oneBatch(t, end, 2, 1001, 0), oneBatch(t, end+2, 2, 1001, 0)
+	f.Fail(vfstest.OpWrite, ".log", 1, vfstest.Fault{Err: syscall.ENOSPC, Short: len(first) + 10})
+	if err := l.Append(1_000_000, slices.Concat(first, second)); !errors.Is(err, syscall.ENOSPC) {
+		t.Fatalf("Append() = %v; want ENOSPC", err)
+	}
+}
+
+func TestCloseFlushesEvenIfAFailedWriteCannotBeRemoved(t *testing.T) {
+	t.Parallel()
+	m := vfs.NewMem()
+	f := vfstest.NewFaults(m)
+	d := openDir(t, f)
+	l := openLog(t, d)
+	appendBatches(t, l, 1)
+	noErrors(t, l.Flush())
+	appendBatches(t, l, 4)
+	want := readAll(t, l)
+	f.Fail(vfstest.OpTruncate, ".log", 1, vfstest.Fault{Err: syscall.ENOSPC, Forever: true})
+	appendHalfway(t, f, l)
+	if err := d.Close(1); !errors.Is(err, syscall.ENOSPC) {
+		t.Fatalf("Close() = %v; want ENOSPC", err)
+	}
+	if got := readAll(t, openLog(t, openDir(t, m.AfterPowerLoss(0)))); !bytes.HasPrefix(got, want) {
+		t.Errorf("read %d bytes after a power loss; want the %d acknowledged ones first", len(got), len(want))
+	}
+}
+
+// The truncation leaves the indexes synced, so no flush after the roll needs to sync the segment.
+func TestRollRemovesAFailedWriteDurably(t *testing.T) {
+	t.Parallel()
+	for kept := 1; kept < 8; kept++ {
+		m := vfs.NewMem()
+		f := vfstest.NewFaults(m)
+		d := openDir(t, f)
+		l := openLog(t, d)
+		appendBatches(t, l, kept)
+		end := l.EndOffset()
+		appendBatches(t, l, 2)
+		noErrors(t, l.Flush(), l.TruncateTo(end), l.Flush())
+		f.Fail(vfstest.OpTruncate, ".log", 1, vfstest.Fault{Err: syscall.ENOSPC})
+		appendHalfway(t, f, l)
+		noErrors(t, l.active().syncBatches()) // The kernel may write the failed write's bytes back.
+		noErrors(t, l.Roll(1_000_000))
+		appendBatches(t, l, 3)
+		want := readAll(t, l)
+		noErrors(t, d.Close(1))
+		if got := readAll(t, openLog(t, openDir(t, m.AfterPowerLoss(0)))); !bytes.Equal(got, want) {
+			t.Errorf("after %d batches: read %d bytes; want the %d acknowledged ones", kept, len(got), len(want))
 		}
 	}
 }

@@ -197,9 +197,6 @@ func (l *Log) sealAndFlush() error {
 	if err := l.prepareForChange(); err != nil {
 		return err
 	}
-	if err := l.removePartialWriteDurably(); err != nil {
-		return l.wrapErr("close", err)
-	}
 	if err := l.active().seal(); err != nil {
 		return l.wrapErr("close", err)
 	}
@@ -219,10 +216,14 @@ func (l *Log) sealAndFlush() error {
 	if err != nil {
 		return err
 	}
+	// This follows the flush, as in Apache Kafka, so that its failure leaves the acknowledged batches durable.
+	if err := l.removePartialWriteDurably(); err != nil {
+		return l.wrapErr("close", err)
+	}
 	return l.wrapErr("close", l.removeJournalMarker())
 }
 
-// removePartialWriteDurably keeps a clean start from finding the bytes of a failed write. A flush would not
+// removePartialWriteDurably keeps the next load from finding the bytes of a failed write. A flush would not
 // sync the truncation, because the segment's size has not changed.
 func (l *Log) removePartialWriteDurably() error {
 	if !l.end.needsTruncation() {
