@@ -27,8 +27,7 @@ type stream struct {
 	tls      *tlsStream              // nil without TLS
 	observer transport.ReplyObserver // the socket, if it is one
 
-	// lastActivityMs is the uptimeMs when bytes last moved, or a wait that the node caused ended. A short reply
-	// that the socket accepts at once does not count.
+	// lastActivityMs is the uptimeMs when bytes last moved, or a wait that the node caused ended.
 	lastActivityMs     atomic.Int64
 	readStopped        atomic.Bool // stopReading set a read deadline, so a timeout is final
 	sendBufferEnlarged bool        // enlargeSendBuffer has made its one attempt

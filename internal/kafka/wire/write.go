@@ -30,6 +30,8 @@ func (c *Conn) flushReplies() error {
 	out := &c.replier.out
 	out.timer.End(requests.ResponseQueue)
 	defer out.timer.End(requests.ResponseSend)
+	// The time that a request has waited counts neither as idle time nor towards the reply's deadline.
+	c.stream.recordActivity()
 	isLong := c.replier.recordMemory()
 	defer c.replier.releasePiece()
 	// Short replies hold no memory that other connections wait for. For all others, the deadline checker is told
@@ -37,7 +39,6 @@ func (c *Conn) flushReplies() error {
 	if !isLong {
 		return c.writeReplies(out)
 	}
-	c.stream.recordActivity()
 	began := c.stream.lastActivityMs.Load()
 	c.replier.beginLongSend()
 	err := c.writeReplies(out)
@@ -49,9 +50,6 @@ func (c *Conn) flushReplies() error {
 // sendfile.
 func (c *Conn) writeReplies(o *ReplyWriter) error {
 	if len(o.files) > 0 {
-		// Restart the idle time. Otherwise the time that the fetch waited for records would count towards the
-		// deadline for sending its reply.
-		c.stream.recordActivity()
 		c.outboundFiles.set(o.files)
 		defer c.outboundFiles.set(nil)
 	}
