@@ -9,6 +9,7 @@ if (($$ != 1)); then
   exec unshare --mount --pid --net --uts --ipc --cgroup --kill-child "$0" "$@"
 fi
 
+echo "process 1 has started"
 umask 022
 mkdir layers
 mount -t tmpfs tmpfs layers

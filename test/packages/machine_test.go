@@ -4,6 +4,7 @@ package packages
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -34,6 +35,13 @@ func boot(e *suite.Env, shared string) *machine {
 		}
 		suite.Must(e.T, m.namespaces.Kill())
 	})
+	// An earlier nsenter could become process 1 of the namespace, and its exit would end the machine.
+	suite.Must(e.T, m.namespaces.Await(func() error {
+		if !strings.Contains(m.namespaces.Log(), "process 1 has started") {
+			return errors.New("boot.sh has not entered its namespaces")
+		}
+		return nil
+	}))
 	m.await("systemctl is-active multi-user.target")
 	return m
 }
