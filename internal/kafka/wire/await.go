@@ -163,7 +163,6 @@ func (c *Conn) trySendFromCaller() bool {
 	if !c.replier.fitsOneWrite() || c.HasDeferred() {
 		return false
 	}
-	c.stream.recordActivity()
 	n := c.stream.tryWrite(c.replier.out.pieces())
 	c.countReplyBytes(n)
 	return c.replier.dropWritten(n)

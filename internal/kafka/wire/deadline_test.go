@@ -159,25 +159,16 @@ func TestStalledFramesEndAtTheIdleTimeout(t *testing.T) {
 }
 
 // This needs a real socket, which accepts a short reply without a blocking write.
-func TestShortReplyRestartsTheIdleTime(t *testing.T) {
-	request := frame(keyHandOver, 0, 1, nil)
-	for writer, sent := range map[string][]byte{
-		"the goroutine that answers": request,
-		"the connection's goroutine": append(frame(keyHandOver, 0, 1, nil), request[:2]...),
-	} {
+func TestAnswerRestartsTheIdleTime(t *testing.T) {
+	for _, size := range []int{0, 2 * maxShortReplyBytes} {
 		f := startServer(t, Config{})
-		c := f.dial()
-		c.send(sent)
+		f.dial().send(frame(keyHandOver, 0, 1, nil))
 		r := <-f.unanswered
-		waitUntil(t, "the connection waits", func() bool {
-			return r.Conn.awaitingReply.Load() && (len(sent) > len(request) || r.Conn.waiter.isReading())
-		})
 		lastActivityMs := &r.Conn.stream.lastActivityMs
 		lastActivityMs.Store(-time.Minute.Milliseconds()) // as if the request had waited for a minute
-		r.ReplyRaw(func(b []byte) []byte { return b })
-		c.readReply(1)
+		r.ReplyRaw(func(b []byte) []byte { return append(b, make([]byte, size)...) })
 		if got := lastActivityMs.Load(); got < 0 {
-			t.Errorf("written by %s: last activity at %d ms of uptime; want the time of the reply", writer, got)
+			t.Errorf("reply of %d bytes: last activity at %d ms of uptime; want the time of the answer", size, got)
 		}
 	}
 }

@@ -194,6 +194,8 @@ func (r *Request) Close(reason string) {
 // r may be reused for the next request.
 func (r *Request) finish() {
 	c := r.Conn
+	// The time that the request has waited counts neither as idle time nor towards its reply's deadline.
+	c.stream.recordActivity()
 	mustInterrupt := false
 	if c.waiter.isReading() {
 		mustInterrupt = c.closeReason != "" || (!c.replier.isEmpty() && !c.trySendFromCaller())

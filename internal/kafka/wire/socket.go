@@ -27,7 +27,8 @@ type stream struct {
 	tls      *tlsStream              // nil without TLS
 	observer transport.ReplyObserver // the socket, if it is one
 
-	// lastActivityMs is the uptimeMs when bytes last moved, or a wait that the node caused ended.
+	// lastActivityMs is the uptimeMs when bytes last moved, a request was answered, or another wait that the
+	// node caused ended.
 	lastActivityMs     atomic.Int64
 	readStopped        atomic.Bool // stopReading set a read deadline, so a timeout is final
 	sendBufferEnlarged bool        // enlargeSendBuffer has made its one attempt

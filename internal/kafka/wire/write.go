@@ -30,8 +30,6 @@ func (c *Conn) flushReplies() error {
 	out := &c.replier.out
 	out.timer.End(requests.ResponseQueue)
 	defer out.timer.End(requests.ResponseSend)
-	// The time that a request has waited counts neither as idle time nor towards the reply's deadline.
-	c.stream.recordActivity()
 	isLong := c.replier.recordMemory()
 	defer c.replier.releasePiece()
 	// Short replies hold no memory that other connections wait for. For all others, the deadline checker is told
@@ -39,6 +37,7 @@ func (c *Conn) flushReplies() error {
 	if !isLong {
 		return c.writeReplies(out)
 	}
+	c.stream.recordActivity()
 	began := c.stream.lastActivityMs.Load()
 	c.replier.beginLongSend()
 	err := c.writeReplies(out)
