@@ -329,7 +329,7 @@ func (l *Log) RollWithoutSnapshot(now int64) error {
 		return err
 	}
 	// If the disk is too full even for this, the bytes stay in the segment until the caller deletes it.
-	if err := l.removePartialWriteDurably(); err != nil && !vfs.IsFull(err) {
+	if err := l.end.removePartialWrite(l.active()); err != nil && !vfs.IsFull(err) {
 		return l.wrapErr("roll", err)
 	}
 	return l.wrapErr("roll", l.addSegment(now, l.EndOffset()))

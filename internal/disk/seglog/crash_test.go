@@ -58,23 +58,36 @@ func appendHalfway(t *testing.T, f *vfstest.Faults, l *Log) {
 	}
 }
 
-func TestCloseFlushesEvenIfAFailedWriteCannotBeRemoved(t *testing.T) {
+func TestCloseOnAFullDiskStillFlushes(t *testing.T) {
 	t.Parallel()
-	m := vfs.NewMem()
-	f := vfstest.NewFaults(m)
-	d := openDir(t, f)
-	l := openLog(t, d)
-	appendBatches(t, l, 1)
-	noErrors(t, l.Flush())
-	appendBatches(t, l, 4)
-	want := readAll(t, l)
-	f.Fail(vfstest.OpTruncate, ".log", 1, vfstest.Fault{Err: syscall.ENOSPC, Forever: true})
-	appendHalfway(t, f, l)
-	if err := d.Close(1); !errors.Is(err, syscall.ENOSPC) {
-		t.Fatalf("Close() = %v; want ENOSPC", err)
-	}
-	if got := readAll(t, openLog(t, openDir(t, m.AfterPowerLoss(0)))); !bytes.HasPrefix(got, want) {
-		t.Errorf("read %d bytes after a power loss; want the %d acknowledged ones first", len(got), len(want))
+	full := vfstest.Fault{Err: syscall.ENOSPC, Forever: true}
+	for step, fail := range map[string]func(*vfstest.Faults, *Log){
+		"offset index": func(f *vfstest.Faults, _ *Log) { f.Fail(vfstest.OpWrite, ".index", 1, full) },
+		"time index":   func(f *vfstest.Faults, _ *Log) { f.Fail(vfstest.OpWrite, ".timeindex", 1, full) },
+		"removal of a failed write": func(f *vfstest.Faults, l *Log) {
+			f.Fail(vfstest.OpTruncate, ".log", 1, full)
+			appendHalfway(t, f, l)
+		},
+	} {
+		m := vfs.NewMem()
+		f := vfstest.NewFaults(m)
+		d := openDir(t, f)
+		l := openLog(t, d)
+		appendBatches(t, l, 1)
+		noErrors(t, l.Flush())
+		appendBatches(t, l, 4)
+		want := readAll(t, l)
+		fail(f, l)
+		if err := d.Close(1); !errors.Is(err, syscall.ENOSPC) {
+			t.Fatalf("%s: Close() = %v; want ENOSPC", step, err)
+		}
+		d = openDir(t, m.AfterPowerLoss(0))
+		if clean, _ := d.CleanShutdown(); clean {
+			t.Errorf("%s: the stop counts as clean; want a recovery", step)
+		}
+		if got := readAll(t, openLog(t, d)); !bytes.HasPrefix(got, want) {
+			t.Errorf("%s: read %d bytes after a power loss; want the %d acknowledged ones", step, len(got), len(want))
+		}
 	}
 }
 

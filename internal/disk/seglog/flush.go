@@ -197,12 +197,8 @@ func (l *Log) sealAndFlush() error {
 	if err := l.prepareForChange(); err != nil {
 		return err
 	}
-	if err := l.active().seal(); err != nil {
-		return l.wrapErr("close", err)
-	}
-	if err := l.snapshotProducers(l.EndOffset()); err != nil {
-		return l.wrapErr("close", err)
-	}
+	// These steps can fail on a full disk. The flush must then still make the acknowledged batches durable.
+	sealErr := errors.Join(l.removePartialWriteDurably(), l.active().seal(), l.snapshotProducers(l.EndOffset()))
 	// If tiering has ended, a start would take the remote offsets' epochs for a sign of missing segments.
 	// But if the log may still be tiered, they can be the only record of its start. See assumedLogStart.
 	if !l.spec.topicConfigUnknown {
@@ -213,12 +209,8 @@ func (l *Log) sealAndFlush() error {
 		err = l.runFlush(&j)
 	}
 	l.finishFlush(l.flushes.lastFlushMs(), &j, err)
-	if err != nil {
+	if err := errors.Join(l.wrapErr("close", sealErr), err); err != nil {
 		return err
-	}
-	// This follows the flush, as in Apache Kafka, so that its failure leaves the acknowledged batches durable.
-	if err := l.removePartialWriteDurably(); err != nil {
-		return l.wrapErr("close", err)
 	}
 	return l.wrapErr("close", l.removeJournalMarker())
 }
