@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/logdir"
@@ -45,6 +46,27 @@ func TestMake_AGapNeedsProof(t *testing.T) {
 		}
 		if saves := len(plan.Dirs[0].GapsChanged) > 0; saves == slices.Equal(s.log.Gaps, c.want) {
 			t.Errorf("%s: saves the gaps: %v", name, saves)
+		}
+	}
+}
+
+func TestMake_FindsGapsOfLogsThatTheMetadataMayAssignLater(t *testing.T) {
+	oldest := []logdir.Range{{First: 0, Next: 10}}
+	newID := meta.UUID{8}
+	for name, c := range map[string]struct {
+		step func(*site)
+		want []logdir.Range
+	}{
+		"an outdated copy":  {func(*site) {}, oldest},
+		"a deleted topic":   {func(s *site) { s.Deleted = map[meta.UUID]bool{newID: true} }, nil},
+		"complete metadata": {func(s *site) { s.IsAuthoritative = true }, nil},
+	} {
+		s := newSite()
+		f := s.addFolder(1, 30)
+		f.Topic, f.TopicID, f.Segments = "new", newID, f.Segments[1:]
+		c.step(s)
+		if got := RangesOf(s.plan(t).Missing[f.TopicPartition]); !slices.Equal(got, c.want) {
+			t.Errorf("%s: gaps %v; want %v", name, got, c.want)
 		}
 	}
 }

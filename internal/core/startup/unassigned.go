@@ -50,10 +50,17 @@ func (pl *planner) checkUnassigned(d *Dir) {
 	}
 }
 
-// checkGapsWithoutMetadata finds the gaps that need no knowledge of the topic, if the node has lost its copy
-// of the metadata. Opening the log would remove their proof.
+// mayBeAssignedLater reports whether metadata that this node's copy lacks may make a folder a replica. A
+// broker's copy is not synced, so a power loss can remove its end.
+func (pl *planner) mayBeAssignedLater(f folder) bool {
+	_, assigned := pl.plan.Actions[f.TopicPartition]
+	return !assigned && !pl.ZooKeeper && !pl.IsAuthoritative && !pl.Deleted[meta.UUID(f.TopicID)]
+}
+
+// checkGapsWithoutMetadata finds the gaps that need no knowledge of the topic. Opening the log would remove
+// their proof.
 func (pl *planner) checkGapsWithoutMetadata(f folder) {
-	if pl.ZooKeeper || pl.Image.Broker(pl.Self) != nil || f.SwapInterrupted || len(f.Segments) == 0 {
+	if !pl.mayBeAssignedLater(f) || f.SwapInterrupted || len(f.Segments) == 0 {
 		return
 	}
 	r := &replica{TopicPartition: f.TopicPartition, compacted: true, expires: true, replicated: true}
