@@ -58,6 +58,7 @@ func TestMake_FindsGapsOfLogsThatTheMetadataMayAssignLater(t *testing.T) {
 		want []logdir.Range
 	}{
 		"an outdated copy":  {func(*site) {}, oldest},
+		"created again":     {func(s *site) { s.dirs[0].Folders, s.dirs[1].Folders[0].Topic = nil, "t" }, oldest},
 		"a deleted topic":   {func(s *site) { s.Deleted = map[meta.UUID]bool{newID: true} }, nil},
 		"complete metadata": {func(s *site) { s.IsAuthoritative = true }, nil},
 	} {

@@ -32,7 +32,7 @@ func (pl *planner) checkUnassigned(d *Dir) {
 			continue
 		}
 		if f.Err == nil {
-			pl.checkGapsWithoutMetadata(folder{f, d})
+			pl.checkUnassignedGaps(folder{f, d})
 			pl.checkEnd(&replica{TopicPartition: f.TopicPartition, refetchable: true}, folder{f, d}, d)
 		} else {
 			pl.markInDoubt(f.TopicPartition)
@@ -53,13 +53,12 @@ func (pl *planner) checkUnassigned(d *Dir) {
 // mayBeAssignedLater reports whether metadata that this node's copy lacks may make a folder a replica. A
 // broker's copy is not synced, so a power loss can remove its end.
 func (pl *planner) mayBeAssignedLater(f folder) bool {
-	_, assigned := pl.plan.Actions[f.TopicPartition]
-	return !assigned && !pl.ZooKeeper && !pl.IsAuthoritative && !pl.Deleted[meta.UUID(f.TopicID)]
+	return !pl.ZooKeeper && !pl.IsAuthoritative && !pl.Deleted[meta.UUID(f.TopicID)]
 }
 
-// checkGapsWithoutMetadata finds the gaps that need no knowledge of the topic. Opening the log would remove
+// checkUnassignedGaps finds the gaps that need no knowledge of the topic. Opening the log would remove
 // their proof.
-func (pl *planner) checkGapsWithoutMetadata(f folder) {
+func (pl *planner) checkUnassignedGaps(f folder) {
 	if !pl.mayBeAssignedLater(f) || f.SwapInterrupted || len(f.Segments) == 0 {
 		return
 	}
