@@ -1,6 +1,6 @@
 # An image with the paths, user id and variables of Apache's, Confluent's and Bitnami's images: see docs/how-to/containers.md.
 # The classic builder sets neither BUILDPLATFORM nor TARGETARCH, and builds for its own machine.
-FROM --platform=${BUILDPLATFORM:-linux} golang:1.26 AS build
+FROM --platform=${BUILDPLATFORM:-linux} golang:1.27 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

@@ -25,7 +25,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache-dependency-path: "**/go.sum"
       - run: make build
       - run: make check
@@ -41,7 +41,7 @@ jobs:
           fetch-depth: 0 # Some suites build the previous release.
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false # Root has a Go cache of its own.
       - uses: mamba-org/setup-micromamba@v2
         with:
@@ -60,7 +60,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false # Root has a Go cache of its own.
       - uses: mamba-org/setup-micromamba@v2
         with:
@@ -77,7 +77,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache-dependency-path: "**/go.sum"
       - run: make race
 
@@ -91,7 +91,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache-dependency-path: "**/go.sum"
       - run: make fuzz T=10s
 
@@ -105,7 +105,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache-dependency-path: "**/go.sum"
       # Some tests use a second loopback address, and macOS has only 127.0.0.1.
       - run: sudo ifconfig lo0 alias 127.0.0.2 up
@@ -126,7 +126,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache-dependency-path: "**/go.sum"
       - run: make build
       - run: make test
@@ -141,7 +141,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache-dependency-path: "**/go.sum"
       - run: sudo apt-get update -q && sudo apt-get install -qy --no-install-recommends qemu-user-static
       - run: test/run -short arm64
@@ -156,7 +156,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false # Root has a Go cache of its own.
       - run: sudo apt-get update -q && sudo apt-get install -qy --no-install-recommends rpm
       - run: sudo env "PATH=$PATH" test/run packages
@@ -172,7 +172,7 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false # Root has a Go cache of its own.
       - run: sudo apt-get update -q && sudo apt-get install -qy --no-install-recommends nftables
       - run: sudo env "PATH=$PATH" test/run rollback previous-manual
@@ -187,7 +187,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache-dependency-path: "**/go.sum"
           check-latest: true # A release is built with the latest patch of Go too.
       - run: make vuln

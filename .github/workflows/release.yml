@@ -56,7 +56,7 @@ jobs:
           fetch-depth: 0 # Some suites build the previous release.
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false # Root has a Go cache of its own.
       - uses: mamba-org/setup-micromamba@v2
         with:
@@ -81,7 +81,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
           cache: false # A release is built from the source alone.
       - run: make release

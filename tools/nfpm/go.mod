@@ -1,7 +1,7 @@
 // nfpm builds the deb and the rpm. It has its own module, so that a newer linter cannot change their bytes.
 module github.com/kalda/kalda/tools/nfpm
 
-go 1.26.4
+go 1.27.0
 
 tool github.com/goreleaser/nfpm/v2/cmd/nfpm
 

@@ -99,7 +99,7 @@ func (d *Engine) docker(ctx context.Context, args []string) (string, error) {
 // The base images that the Dockerfile names. The stand-in for Base holds busybox and bash.
 const (
 	Base      = "alpine:3.22"
-	buildBase = "golang:1.26"
+	buildBase = "golang:1.27"
 )
 
 // BuildImage builds the repository's Dockerfile, with further flags of docker build. On stand-ins the image
