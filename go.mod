@@ -5,6 +5,9 @@ go 1.27.0
 // Java accepts certificates with negative serial numbers, and old authorities have them.
 godebug x509negativeserial=1
 
+// On macOS and Windows, an SSL_CERT_FILE that is set for other programs must not replace the system's trust store.
+godebug x509sslcertoverrideplatform=0
+
 require (
 	github.com/anishathalye/porcupine v1.3.1
 	github.com/bufbuild/protocompile v0.14.1

@@ -4,9 +4,6 @@
 #
 # FUZZ_ONLY is a regular expression that selects targets by "FILE:func NAME". Each process of a target may take FUZZ_MEMORY_MIB
 # of memory, by default 1024. An input that needs more ends its process, which is a finding. Only Linux enforces this.
-#
-# Go 1.26 now and then ends a target that found nothing with "context deadline exceeded" when TIME is up (go.dev/issue/75804,
-# mended in 1.27). That, and only that, with no failing input written, is the end of the time and not a finding.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 time=${1:-60s}
@@ -19,13 +16,6 @@ from=${part%/*} step=${part#*/}
 memory=${FUZZ_MEMORY_MIB:-1024}
 # The limit is on data, because Go reserves far more address space than it uses. GOMEMLIMIT keeps garbage from reaching it.
 limited="env GOMEMLIMIT=$((memory / 2))MiB bash -c 'ulimit -d $((memory * 1024)) && exec \"\$@\"' fuzz"
-out=$(mktemp)
-trap 'rm -f "$out"' EXIT
-
-ended_late() { # only the deadline's words stand under the FAIL line, and no input was written
-  ! grep -q 'Failing input written\|panic:\|^fatal error' "$out" &&
-    [ "$(sed -n '/^--- FAIL: /,/^FAIL$/p' "$out" | sed '1d;$d')" = '    context deadline exceeded' ]
-}
 
 echo "fuzz: part $part of the targets, $time each in $memory MiB; to repeat it: make fuzz T=$time PART=$part"
 grep -rHoE '^func Fuzz[A-Za-z0-9_]+' --include='*_test.go' internal cmd raft | grep -E "${FUZZ_ONLY:-.}" | sort | sed -n "$from~${step}p" |
@@ -33,9 +23,5 @@ grep -rHoE '^func Fuzz[A-Za-z0-9_]+' --include='*_test.go' internal cmd raft | g
     target=${decl#func }
     echo "fuzz $(dirname "$file") $target"
     # An input that only reaches something new isn't worth the minute that making it small takes by default.
-    if ! go test -tags long -exec "$limited" "./$(dirname "$file")" -run '^$' -fuzz "^$target\$" -fuzztime "$time" -fuzzminimizetime 1s \
-      </dev/null 2>&1 | tee "$out"; then
-      ended_late || exit 1
-      echo "fuzz: $target found nothing; its time ran out in the middle of a call"
-    fi
+    go test -tags long -exec "$limited" "./$(dirname "$file")" -run '^$' -fuzz "^$target\$" -fuzztime "$time" -fuzzminimizetime 1s </dev/null
   done

@@ -2,9 +2,10 @@
 // name it was called by, picks what it does: `kalda` and `kalda server` start a node, `kalda topics` is
 // kafka-topics, and so on.
 //
-// The setting below repeats that of go.mod, which `go install MODULE@VERSION` ignores.
+// The settings below repeat those of go.mod, which `go install MODULE@VERSION` ignores.
 //
 //go:debug x509negativeserial=1
+//go:debug x509sslcertoverrideplatform=0
 package main
 
 import (
