@@ -3,6 +3,7 @@ package certs
 import (
 	"bytes"
 	"cmp"
+	"crypto/sha1"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -16,16 +17,23 @@ import (
 	"github.com/kalda/kalda/internal/format/javahash"
 )
 
+// jksDigestPrefix is what the format's digest covers between the password and the content.
+const jksDigestPrefix = "Mighty Aphrodite"
+
 type jksFile struct{ store keystore.KeyStore }
 
 func parseJKS(data []byte, password string) (storeFile, error) {
-	if !jksLengthsFit(data) {
+	content, ok := jksContent(data)
+	if !ok {
 		return nil, errors.New("the JKS file is truncated or damaged")
 	}
+	// Without a password Java skips the integrity check. The library cannot, so it gets a digest that matches.
+	if password == "" {
+		digest := sha1.Sum(slices.Concat([]byte(jksDigestPrefix), content))
+		data = slices.Concat(content, digest[:])
+	}
 	store := keystore.New(keystore.WithOrderedAliases(), keystore.WithCaseExactAliases())
-	err := store.Load(bytes.NewReader(data), jksPassword(password))
-	// Without a password Java skips the integrity check, which is the library's last step.
-	if err != nil && (password != "" || !strings.Contains(err.Error(), "invalid digest")) {
+	if err := store.Load(bytes.NewReader(data), jksPassword(password)); err != nil {
 		return nil, explainJKSPassword(ErrStorePassword, password)
 	}
 	return jksFile{store}, nil
@@ -46,10 +54,11 @@ func explainJKSPassword(err error, password string) error {
 	return err
 }
 
-// jksLengthsFit reports whether every length in the file lies within it. The library allocates whatever a
-// length says, so reloading a damaged file could otherwise exhaust a running server's memory.
-func jksLengthsFit(data []byte) bool {
-	ok := true
+// jksContent returns the part of a file before its digest, and whether every length in the file lies within
+// it. The library allocates whatever a length says, so reloading a damaged file could otherwise exhaust a
+// running server's memory.
+func jksContent(file []byte) ([]byte, bool) {
+	data, ok := file, true
 	next := func(n uint64) (field []byte) {
 		if ok = ok && n <= uint64(len(data)); ok {
 			field, data = data[:n], data[n:]
@@ -62,7 +71,7 @@ func jksLengthsFit(data []byte) bool {
 		}
 		return n
 	}
-	const privateKeyTag, timestampSize, digestSize = 1, 8, 20
+	const privateKeyTag, timestampSize = 1, 8
 	_, version := number(4), number(4)
 	for entries := number(4); ok && entries > 0; entries-- {
 		tag, certs := number(4), uint64(1)
@@ -78,7 +87,7 @@ func jksLengthsFit(data []byte) bool {
 			next(number(4))
 		}
 	}
-	return ok && len(data) >= digestSize
+	return file[:len(file)-len(data)], ok && len(data) >= sha1.Size
 }
 
 func (f jksFile) keyEntries(keyPassword string) (entries []keyEntry, err error) {
