@@ -38,9 +38,10 @@ func ParseJSON(data []byte) (*JSON, error) {
 
 // explainSyntax names the usual mistakes of a file that was typed or pasted.
 func explainSyntax(text string, e *json.SyntaxError) error {
-	at, reason := max(int(e.Offset)-1, 0), e.Error()
+	r, size := utf8.DecodeLastRuneInString(text[:e.Offset]) // The offset follows the wrong character.
+	at, reason := int(e.Offset)-size, e.Error()
 	before := strings.TrimRight(text[:at], " \t\n")
-	switch r, _ := utf8.DecodeRuneInString(text[at:]); {
+	switch {
 	case strings.HasPrefix(reason, "unexpected end"):
 		reason = "the file ends before all brackets are closed"
 	case (r == ']' || r == '}') && strings.HasSuffix(before, ","):
