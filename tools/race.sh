@@ -5,9 +5,8 @@
 #   clusters    the tests of whole Kafka clusters
 #   packages    all tests of all other packages that can have goroutines
 #
-# In Go 1.26, the timers of a synctest bubble share one context of the race detector, which can crash if two threads use it at
-# once (go.dev/issue/78156). So CI's part, and whole clusters on the virtual clock, get one processor. The detector still sees
-# each pair of accesses that nothing orders.
+# The race detector can crash if two threads run the timers of one synctest bubble (go.dev/issue/78156). So CI's part, and whole
+# clusters on the virtual clock, get one processor. The detector still sees each pair of accesses that nothing orders.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"math/rand/v2"
 	"runtime"
@@ -309,8 +310,7 @@ func TestCompressionOfOtherImplementations(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	back := make([]byte, len(raw)+1)
-	if n, err := lz4.NewReader(bytes.NewReader(enc)).Read(back); !bytes.Equal(back[:n], raw) {
+	if back, err := io.ReadAll(lz4.NewReader(bytes.NewReader(enc))); err != nil || !bytes.Equal(back, raw) {
 		t.Fatalf("the lz4 library cannot read our frame: %v", err)
 	}
 	bare := compressSnappy(nil, raw[:1000])[len(xerialHeader)+4:]
