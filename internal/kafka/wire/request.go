@@ -71,6 +71,10 @@ func (r *Request) decode(req kmsg.Request, body []byte) bool {
 		r.Close("cannot decode the " + kmsg.NameForKey(r.Key) + " request: " + err.Error())
 		return false
 	}
+	if hasTooLongString(req, len(body)) {
+		r.Close("the " + kmsg.NameForKey(r.Key) + " request has a string that is longer than 32767 bytes")
+		return false
+	}
 	if auditor := r.Conn.table.auditor; auditor != nil {
 		r.audit = auditor(r, req)
 	}
@@ -99,7 +103,7 @@ func (r *Request) Reply(resp kmsg.Response) {
 	r.applyRequestQuota(resp)
 	trace := r.Trace()
 	trace.Response(resp)
-	r.ReplyRaw(resp.AppendTo)
+	r.ReplyRaw(func(dst []byte) []byte { return AppendResponse(dst, resp) })
 }
 
 // ReplyRaw answers with the body that fn appends. The caller counts its error codes, with a Trace.

@@ -182,5 +182,5 @@ func (q *conditionalReply) AppendBody(dst []byte) []byte {
 		}
 	}
 	q.trace.Response(&q.response)
-	return q.response.AppendTo(dst)
+	return wire.AppendResponse(dst, &q.response)
 }

@@ -5,6 +5,7 @@ package wirecodec
 
 import (
 	"encoding/binary"
+	"math"
 	"unsafe"
 
 	"github.com/kalda/kalda/internal/kafka/wire"
@@ -91,6 +92,10 @@ func (r *Reader) length(isString bool) int {
 // string.
 func (r *Reader) StringBytes() []byte {
 	n := r.length(true)
+	if n > math.MaxInt16 { // the protocol's limit, also in flexible versions
+		r.Failed, r.Rest = true, nil
+		return nil
+	}
 	if n == -1 {
 		return nil
 	}

@@ -126,5 +126,5 @@ func (in *forwardedRequest) wrapResponse(resp kmsg.Response) *kmsg.EnvelopeRespo
 	if resp.IsFlexible() {
 		b = append(b, 0)
 	}
-	return &kmsg.EnvelopeResponse{ResponseData: resp.AppendTo(b)}
+	return &kmsg.EnvelopeResponse{ResponseData: wire.AppendResponse(b, resp)}
 }
