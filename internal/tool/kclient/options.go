@@ -85,11 +85,14 @@ func (s *settings) producerOptions() []kgo.Opt {
 		kgo.MaxBufferedBytes(int(memory)),
 		kgo.MaxBufferedRecords(int(memory/smallestRecord + 1)),
 		kgo.ProduceRequestTimeout(max(s.duration("request.timeout.ms"), minTimeout)),
-		kgo.TransactionTimeout(s.duration("transaction.timeout.ms")),
 		kgo.RecordPartitioner(s.partitioner()),
 		kgo.Rack(s.values["client.rack"]),
 		kgo.AllowAutoTopicCreation(),
 		kgo.UnknownTopicRetries(-1),
+	}
+	// franz-go refuses a timeout of 0 or less, which Java's producer ignores unless it is transactional.
+	if timeout := s.duration("transaction.timeout.ms"); timeout > 0 || s.isSet("transactional.id") {
+		opts = append(opts, kgo.TransactionTimeout(timeout))
 	}
 	if s.enabled("partitioner.rack.aware") {
 		opts = append(opts, kgo.RackAwarePartitioning())
