@@ -4,12 +4,10 @@ import (
 	"io"
 	"os"
 	"slices"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/testing/clustertest"
 	"github.com/kalda/kalda/internal/tool/cli"
@@ -127,43 +125,14 @@ func TestSender_OutlivesAnOutageAtItsFirstLargeRecord(t *testing.T) {
 	})
 }
 
-// afterResponse is a hook that is called with the key of each response.
-type afterResponse func(key int16)
-
-func (f afterResponse) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
-	f(key)
-}
-
-func openSender(t *testing.T, c *clustertest.Cluster, hooks ...kgo.Hook) *kclient.Sender {
+func openSender(t *testing.T, c *clustertest.Cluster) *kclient.Sender {
 	env := &cli.Env{Err: io.Discard, Getenv: os.Getenv, Network: c.Net.Host(clustertest.ClientHost)}
 	addr := c.Node(2).Server().Addr("PLAINTEXT").IP.String() + ":9092"
-	sender, err := kclient.NewSender(env, kclient.Props{"bootstrap.servers": addr, "max.block.ms": "10000"}, 0, hooks...)
+	sender, err := kclient.NewSender(env, kclient.Props{"bootstrap.servers": addr, "max.block.ms": "10000"}, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return sender
-}
-
-func TestSender_RetriesTheReplacementForBackdatedRecords(t *testing.T) {
-	clustertest.Run(t, clustertest.Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *clustertest.Cluster) {
-		c.CreateTopicOn("t", []int32{2})
-		isolate := sync.OnceFunc(func() { c.Net.Isolate(clustertest.ClientHost) })
-		sender := openSender(t, c, afterResponse(func(key int16) {
-			if key == int16(kmsg.DescribeConfigs) {
-				isolate()
-			}
-		}))
-		defer sender.Close()
-		send := func() error {
-			return sender.SendAndWait(&kgo.Record{Topic: "t", Timestamp: time.Now().Add(-time.Hour)})
-		}
-		during := send()
-		c.Net.Heal()
-		time.Sleep(20 * time.Second)
-		if after := send(); during == nil || after != nil {
-			t.Errorf("during the outage %v, after it %v", during, after)
-		}
-	})
 }
 
 func TestSender_ALargeRecordDoesNotWaitForASilentBroker(t *testing.T) {
@@ -210,4 +179,22 @@ func TestSender_SendsWithMaxBlockZero(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestSender_AnOldTimestampDoesNotChangeTheDeliveryTimeout(t *testing.T) {
+	t.Parallel()
+	env := &cli.Env{Err: io.Discard, Getenv: os.Getenv}
+	sender, err := kclient.NewSender(env, kclient.Props{"bootstrap.servers": startNodeAt(t, "127.0.0.1:0")}, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer sender.Close()
+	for _, age := range []time.Duration{time.Hour, 24 * time.Hour} {
+		if err := sender.SendAndWait(&kgo.Record{Topic: "t", Timestamp: time.Now().Add(-age)}); err != nil {
+			t.Errorf("SendAndWait() of a record that is %v old = %v; want nil", age, err)
+		}
+	}
+	if got := sender.Client.OptValue(kgo.RecordDeliveryTimeout); got != 2*time.Minute {
+		t.Errorf("the delivery timeout is %v; want 2m0s", got)
+	}
 }

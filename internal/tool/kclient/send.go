@@ -44,14 +44,10 @@ type Sender struct {
 	topicFound, topicCompacted bool
 	largestRecord              int64        // the largest MaxRecordSize that will be sent; 0 if unknown
 	maxBatchBytes              atomic.Int64 // the size at which a batch ends
-	// timestampAge is how far in the past the first record's timestamp was when the record was sent. It is added
-	// to the delivery timeout, because franz-go counts that timeout from a record's timestamp, and could
-	// otherwise expire a record with an old timestamp at once.
-	timestampAge   time.Duration
-	manualBatches  bool         // the Sender ends each batch itself, by flushing; see Sender
-	unflushedBytes int64        // the size of the current manual batch
-	bufferedBytes  atomic.Int64 // the size of the records not yet delivered or failed
-	queuedCount    int64        // the number of records queued so far
+	manualBatches              bool         // the Sender ends each batch itself, by flushing; see Sender
+	unflushedBytes             int64        // the size of the current manual batch
+	bufferedBytes              atomic.Int64 // the size of the records not yet delivered or failed
+	queuedCount                int64        // the number of records queued so far
 	// producerIDDenied is set if the client was refused a producer id. franz-go never asks again, whereas Java's
 	// producer does, so the next Send replaces the client.
 	producerIDDenied atomic.Bool
@@ -166,12 +162,6 @@ func (s *Sender) prepareForRecord(rec *kgo.Record) error {
 			return err
 		}
 		s.loadTopicConfig(rec.Topic)
-		if s.largestRecord == 0 && !rec.Timestamp.IsZero() {
-			s.timestampAge = max(time.Since(rec.Timestamp), 0)
-			if err := s.replaceClient(); err != nil {
-				return err
-			}
-		}
 		s.topicFound = true
 	}
 	if s.producerIDDenied.Load() {

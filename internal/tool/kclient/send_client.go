@@ -29,7 +29,7 @@ func (s *Sender) openClient(more ...kgo.Opt) (*kgo.Client, error) {
 		more = append(more, kgo.WithHooks(&refreshOnFailure{pause: s.settings.backoff(1)}))
 	}
 	return newClient(s.env, s.settings, append(more, kgo.WithHooks(s.hooks...),
-		kgo.RecordDeliveryTimeout(max(s.settings.duration("delivery.timeout.ms"), time.Second)+s.timestampAge),
+		kgo.RecordDeliveryTimeout(max(s.settings.duration("delivery.timeout.ms"), time.Second)),
 		kgo.ProducerBatchMaxBytesFn(func(string) int32 {
 			return int32(clamp(max(s.maxBatchBytes.Load(), largestRecordBytes), minBatchBytes, maxFrameBytes))
 		}))...)
@@ -71,8 +71,8 @@ func (h *refreshOnFailure) OnProduceRecordUnbuffered(_ *kgo.Record, err error) {
 	}
 }
 
-// replaceClient flushes, and switches to a new client that has the Sender's current batch size limit and
-// delivery timeout. It keeps the old client if the cluster is down. The caller must hold sendMu.
+// replaceClient flushes, and switches to a new client that has the Sender's current batch size limit. It
+// keeps the old client if the cluster is down. The caller must hold sendMu.
 //
 // The bootstrap servers may be gone, so the new client first contacts the brokers that are live now. After
 // that its seeds are reset to the bootstrap servers. If those brokers stayed its seeds, the client could
