@@ -69,6 +69,7 @@ type Reader struct {
 
 	nextCommit, nextPatternMatch time.Time
 	hasReportedAbsent            bool
+	damage                       error // set once a read has reached a batch that no replica has intact
 }
 
 // NewReader creates a consumer. It does not wait for a server.
@@ -132,6 +133,8 @@ func (r *Reader) Poll(ctx context.Context, limit int) (records []*kgo.Record, er
 	if maxRecords := int(r.settings.number("max.poll.records")); limit <= 0 || limit > maxRecords {
 		limit = maxRecords
 	}
+	// Records of intact partitions come before the report of damage, so Poll first waits a while for them.
+	var damageDue time.Time
 	for len(records) == 0 && err == nil && ctx.Err() == nil {
 		r.commitIfDue(ctx)
 		r.Client.AllowRebalance()
@@ -151,21 +154,25 @@ func (r *Reader) Poll(ctx context.Context, limit int) (records []*kgo.Record, er
 			}
 		})
 		records = slices.DeleteFunc(fetches.Records(), func(rec *kgo.Record) bool { return rec.Attrs.IsControl() })
-		if len(records) == 0 && err == nil { // Records of intact partitions come first.
-			err = r.settings.retries.damageError()
-			if err != nil {
-				r.env.MarkFailed(err)
-			}
+		switch {
+		case len(records) > 0 || err != nil || r.damage == nil:
+		case damageDue.IsZero() && ctx.Err() == nil:
+			damageDue = time.Now().Add(timerResolution)
+		case !time.Now().Before(damageDue) || ctx.Err() != nil:
+			err = r.damage
+			r.env.MarkFailed(err)
 		}
 	}
 	return records, err
 }
 
 // handleFetchError returns the error that Poll should report for a fetch error. That is nil for the errors
-// that franz-go reports but Java's consumer recovers from.
+// that franz-go reports but Java's consumer recovers from, and for damage, which Poll reports later.
 func (r *Reader) handleFetchError(topic string, partition int32, err error) error {
 	_, truncated := errors.AsType[*kgo.ErrDataLoss](err)
 	switch {
+	case errors.Is(err, kerr.CorruptMessage):
+		r.noteDamage(topic, partition)
 	case errors.Is(err, kerr.OffsetOutOfRange) && !truncated:
 		return fmt.Errorf("org.apache.kafka.clients.consumer.NoOffsetForPartitionException: Undefined offset with no reset policy for partitions: [%s-%d]", topic, partition)
 	case errors.Is(err, kerr.UnknownTopicID) && topic != "" && r.sub.Partitions == nil:
@@ -176,15 +183,26 @@ func (r *Reader) handleFetchError(topic string, partition int32, err error) erro
 	case truncated, errors.Is(err, kerr.UnknownMemberID), errors.Is(err, kerr.IllegalGeneration),
 		errors.Is(err, kerr.FencedMemberEpoch), errors.Is(err, kerr.StaleMemberEpoch):
 		fmt.Fprintln(r.env.Err, "WARN", err)
-	case errors.Is(err, kerr.CorruptMessage), !isTransient(err):
+	case !isTransient(err):
 		_, isRefusal := errors.AsType[*kerr.Error](err)
 		isUndecodable := topic != "" && !isRefusal // such as a batch with a wrong checksum
-		if isUndecodable || errors.Is(err, kerr.CorruptMessage) {
+		if isUndecodable {
 			r.env.MarkFailed(err)
 		}
 		return java.WithDeniedResource(err, topic, r.settings.values["group.id"])
 	}
 	return nil
+}
+
+// noteDamage warns that a read has reached a damaged batch, and makes Poll fail once it has no other records.
+func (r *Reader) noteDamage(topic string, partition int32) {
+	code, retries := kerr.CorruptMessage.Message, r.settings.retries
+	text := fmt.Sprintf("%s for %s[%d]", code, topic, partition)
+	retries.onRefusal(&retries.fetch, code, "reading failed with "+text)
+	r.damage = &java.APIError{
+		Code:    kerr.CorruptMessage.Code,
+		Message: "Cannot read past a damaged batch: " + text + ". `kalda doctor` says how to repair it.",
+	}
 }
 
 // matchTopicsIfDue subscribes to the topics that match the pattern, at most once every metadata.max.age.ms.

@@ -12,7 +12,7 @@ import (
 
 func TestReader_DamageFailsTheToolInAnyMode(t *testing.T) {
 	for cause, want := range map[error]int{
-		kerr.CorruptMessage: 1, errors.New("wrong checksum"): 1, kerr.TopicAuthorizationFailed: 0,
+		errors.New("wrong checksum"): 1, kerr.TopicAuthorizationFailed: 0,
 	} {
 		code := (&cli.Env{Err: io.Discard}).Run(func(env *cli.Env, _ []string) int {
 			r := &Reader{env: env, settings: new(settings)}

@@ -17,7 +17,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/tool/cli"
-	"github.com/kalda/kalda/internal/tool/java"
 )
 
 // retryLog tells the user why franz-go retries. That library has no hook for retries, and drops their causes
@@ -27,7 +26,6 @@ type retryLog struct {
 	cli.Retries
 	// The latest refusals of a write and of a read that a change of leader does not explain.
 	produce, fetch atomic.Pointer[refusal]
-	damage         atomic.Pointer[refusal] // a read has reached a batch that no replica has intact
 }
 
 type refusal struct {
@@ -126,9 +124,6 @@ func (l *retryLog) onPartitionErrors(errs string, inFetch bool) {
 			continue
 		}
 		l.onRefusal(&l.fetch, code, "reading failed with "+text)
-		if code == kerr.CorruptMessage.Message {
-			l.damage.Store(&refusal{text: text})
-		}
 	}
 }
 
@@ -149,17 +144,4 @@ func (r *refusal) within(age time.Duration) string {
 		return ""
 	}
 	return r.text
-}
-
-// damageError returns an error once a read has reached a damaged batch. Java's consumer then fails, whereas
-// franz-go would retry for ever.
-func (l *retryLog) damageError() error {
-	damage := l.damage.Load()
-	if damage == nil {
-		return nil
-	}
-	return &java.APIError{
-		Code:    kerr.CorruptMessage.Code,
-		Message: "Cannot read past a damaged batch: " + damage.text + ". `kalda doctor` says how to repair it.",
-	}
 }
