@@ -174,6 +174,9 @@ func (r *Reader) handleFetchError(topic string, partition int32, err error) erro
 	case errors.Is(err, kerr.CorruptMessage):
 		r.noteDamage(topic, partition)
 	case errors.Is(err, kerr.OffsetOutOfRange) && !truncated:
+		if r.settings.values["auto.offset.reset"] != "none" && !r.sub.ShareGroup {
+			return nil // franz-go applies the policy. It also reports the error if earlier fetches have failed.
+		}
 		return fmt.Errorf("org.apache.kafka.clients.consumer.NoOffsetForPartitionException: Undefined offset with no reset policy for partitions: [%s-%d]", topic, partition)
 	case errors.Is(err, kerr.UnknownTopicID) && topic != "" && r.sub.Partitions == nil:
 		// franz-go stops consuming a topic that was deleted and created again, so subscribe to it anew.

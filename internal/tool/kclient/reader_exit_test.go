@@ -26,3 +26,13 @@ func TestReader_DamageFailsTheToolInAnyMode(t *testing.T) {
 		}
 	}
 }
+
+// After several failed fetches, franz-go reports OFFSET_OUT_OF_RANGE although it also applies the policy.
+func TestReader_OffsetOutOfRangeFailsOnlyWithoutAResetPolicy(t *testing.T) {
+	for policy, wantError := range map[string]bool{"none": true, "earliest": false, "latest": false} {
+		r := &Reader{env: quietEnv(), settings: &settings{values: Props{"auto.offset.reset": policy}}}
+		if err := r.handleFetchError("t", 0, kerr.OffsetOutOfRange); (err != nil) != wantError {
+			t.Errorf("handleFetchError() with the policy %s = %v; want an error: %t", policy, err, wantError)
+		}
+	}
+}
