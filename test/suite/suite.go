@@ -156,10 +156,17 @@ func (e *Env) BuildGoClient(name string) (string, error) {
 func (e *Env) Python() (string, error) { return e.PythonWith("clients/python/requirements.txt") }
 
 // PythonWith returns the interpreter of a virtual environment with the packages that a file below test lists.
+// It runs python3 in the repository, where pyenv finds .python-version. Each version gets its own environment.
 func (e *Env) PythonWith(requirements string) (string, error) {
+	var version strings.Builder
+	cmd := launch.Command(e.Ctx, e.Root, nil, &version, "python3", "-c", "import platform; print(platform.python_version())")
+	cmd.Stderr = e.Out
+	if err := cmd.Run(); err != nil {
+		return "", fmt.Errorf("python3: %w", err)
+	}
 	list := e.Path(requirements)
-	dir, err := e.Fetch("python", list, func(dir string) error {
-		if err := e.Run(dir, nil, "python3", "-m", "venv", dir); err != nil {
+	dir, err := e.Fetch("python-"+strings.TrimSpace(version.String()), list, func(dir string) error {
+		if err := e.Run(e.Root, nil, "python3", "-m", "venv", dir); err != nil {
 			return err
 		}
 		return e.Run(dir, nil, dir+"/bin/pip", "install", "-q", "--disable-pip-version-check", "-r", list)
