@@ -93,7 +93,7 @@ func (z zooKeeper) runNode() { z.run("zookeeper-node", z.nodePath(), "node", "su
 
 func (z zooKeeper) compileC(source string, flags ...string) (binary string) {
 	binary = filepath.Join(z.Work, strings.TrimSuffix(filepath.Base(source), ".c"))
-	gcc := []string{"gcc", "-DTHREADED", "-O1", "-Wall", "-o", binary, source}
+	gcc := []string{"gcc", "-std=gnu23", "-DTHREADED", "-O1", "-Wall", "-o", binary, source}
 	suite.Must(z.T, z.Run(z.Path("clients/zookeeper-c"), nil, slices.Concat(gcc, flags, []string{"-lpthread"})...))
 	return binary
 }

@@ -23,7 +23,7 @@ java -cp "${LIBS:?}/*" org.apache.jute.compiler.generated.Rcc -l c ../../zookeep
   echo '#define PACKAGE_STRING "zookeeper C client"'
   echo '#define FIPS_mode() 0' # OpenSSL 3 lacks it, and the client only logs it.
 } >config.h
-gcc -c -D_GNU_SOURCE -DTHREADED -DHAVE_OPENSSL_H -I. -Iinclude zookeeper.jute.c \
+gcc -std=gnu23 -c -D_GNU_SOURCE -DTHREADED -DHAVE_OPENSSL_H -I. -Iinclude zookeeper.jute.c \
   src/{zookeeper,recordio,zk_log,zk_hashtable,addrvec,mt_adaptor}.c src/hashtable/*.c
 ar rcs "$out/libzookeeper_mt.a" ./*.o
 cp include/*.h zookeeper.jute.h "$out/include/zookeeper"

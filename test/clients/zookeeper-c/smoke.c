@@ -24,7 +24,7 @@ static int connected;
 static int events[16];
 static int event_count;
 
-static void check(const char *name, int ok) {
+static void check(const char *name, bool ok) {
   if (ok) {
     passed++;
     printf("ok c %s\n", name);
@@ -34,10 +34,7 @@ static void check(const char *name, int ok) {
   }
 }
 
-static void on_event(zhandle_t *zh, int type, int state, const char *path, void *ctx) {
-  (void)zh;
-  (void)path;
-  (void)ctx;
+static void on_event(zhandle_t *, int type, int state, const char *, void *) {
   pthread_mutex_lock(&mu);
   if (type == ZOO_SESSION_EVENT && state == ZOO_CONNECTED_STATE) {
     connected++;
@@ -48,15 +45,15 @@ static void on_event(zhandle_t *zh, int type, int state, const char *path, void 
 }
 
 /* until waits until a counter has a value, a minute at most. */
-static int until(int *what, int value) {
+static bool until(int *what, int value) {
   for (int i = 0; i < 6000; i++) {
     pthread_mutex_lock(&mu);
     int now = *what;
     pthread_mutex_unlock(&mu);
-    if (now >= value) return 1;
+    if (now >= value) return true;
     usleep(10000);
   }
-  return 0;
+  return false;
 }
 
 static const char *at(const char *name) {
