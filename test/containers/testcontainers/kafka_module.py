@@ -3,7 +3,7 @@
 import sys
 
 from kafka import KafkaConsumer, KafkaProducer
-from testcontainers.kafka import KafkaContainer
+from testcontainers.community.kafka import KafkaContainer
 
 LIMIT_SECONDS = 180
 
