@@ -164,8 +164,8 @@ func (p Peer) endpoint() kraft.Endpoint {
 
 func (p Peer) voter(folder folderID) kraft.Voter {
 	return kraft.Voter{
-		ReplicaKey: kraft.Key{ID: kraft.ID(p.ID), Dir: folder},
-		Endpoints:  []kraft.Endpoint{p.endpoint()}, MaxVersion: kraft.MaxKRaftVersion,
+		ID: kraft.ID(p.ID), Dir: folder,
+		Endpoints: []kraft.Endpoint{p.endpoint()}, MaxVersion: kraft.MaxKRaftVersion,
 	}
 }
 

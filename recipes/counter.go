@@ -85,7 +85,7 @@ func (t *ticket) add(ctx context.Context, counter string, delta int64) (int64, e
 
 func (t *ticket) addInTurn(ctx context.Context, counter string, delta int64) (int64, error) {
 	s, line := t.session, counter+turnsDir
-	turn, err := s.contend(ctx, contender{operation: operation{path: line}, label: labelLock})
+	turn, err := s.contend(ctx, contender{path: line, label: labelLock})
 	if ignore(err, zk.ErrNoAuth) != nil { // A client that the line's ACL shuts out goes on competing.
 		return 0, err
 	}

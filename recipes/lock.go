@@ -18,7 +18,7 @@ const (
 // Lock waits for the exclusive lock at path. Contenders get it in the order of their arrival. It is not
 // reentrant: two calls on one client exclude each other. It shares a path with Curator's InterProcessMutex.
 func (c *Client) Lock(ctx context.Context, path string) (*Lease, error) {
-	return c.acquire(ctx, contender{operation: operation{name: "lock", path: path}, label: labelLock})
+	return c.acquire(ctx, contender{name: "lock", path: path, label: labelLock})
 }
 
 // TryLock is [Client.Lock], but returns [ErrLocked] instead of waiting for another contender.
@@ -30,13 +30,13 @@ func (c *Client) TryLock(ctx context.Context, path string) (*Lease, error) {
 // ReadLock waits for shared access to the read-write lock at path. A reader waits for the writers that
 // arrived before it, so neither side starves. It shares a path with Curator's InterProcessReadWriteLock.
 func (c *Client) ReadLock(ctx context.Context, path string) (*Lease, error) {
-	return c.acquire(ctx, contender{operation: operation{name: "read-lock", path: path}, label: labelRead})
+	return c.acquire(ctx, contender{name: "read-lock", path: path, label: labelRead})
 }
 
 // WriteLock waits for exclusive access to the read-write lock at path. A read lock cannot be upgraded:
 // release it first.
 func (c *Client) WriteLock(ctx context.Context, path string) (*Lease, error) {
-	return c.acquire(ctx, contender{operation: operation{name: "write-lock", path: path}, label: labelWrite})
+	return c.acquire(ctx, contender{name: "write-lock", path: path, label: labelWrite})
 }
 
 // contender is a request for a lock or a leadership.

@@ -102,7 +102,7 @@ type Item struct {
 func (c *Client) Take(ctx context.Context, path string) (*Item, error) {
 	var item *Item
 	err := c.run(ctx, operation{name: "take", path: path}, func(s *session) error {
-		turn, err := s.contend(ctx, contender{operation: operation{path: path + consumersDir}, label: labelLock})
+		turn, err := s.contend(ctx, contender{path: path + consumersDir, label: labelLock})
 		if err != nil {
 			return err
 		}

@@ -23,7 +23,7 @@ func (c *Client) Acquire(ctx context.Context, path string, limit int) (lease *Le
 		return nil, op.wrap(fmt.Errorf("the limit is %d; it must be at least 1", limit))
 	}
 	err = c.run(ctx, op, func(s *session) error {
-		lock := contender{operation: operation{path: path + semaphoreLockDir}, label: labelLock}
+		lock := contender{path: path + semaphoreLockDir, label: labelLock}
 		turn, err := s.contend(ctx, lock)
 		if err != nil {
 			return err

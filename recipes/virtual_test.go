@@ -33,7 +33,7 @@ func withVirtualEnsemble(t *testing.T, test func(*virtualEnsemble)) {
 	clustertest.Run(t, config, func(t *testing.T, c *clustertest.Cluster) {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 		defer cancel()
-		e := &virtualEnsemble{fixture: fixture{T: t, ctx: ctx}, cluster: c}
+		e := &virtualEnsemble{T: t, ctx: ctx, cluster: c}
 		for _, z := range c.ZooKeepers {
 			e.eventually("a role", func() bool { return strings.Contains(e.status(z.Host), "Mode: ") })
 			if strings.Contains(e.status(z.Host), "Mode: leader") {

@@ -231,7 +231,7 @@ type (
 
 // alterRates reads the broker's rates again, and leaves those that the operator has set since the view.
 func (b *Balancer) alterRates(ctx context.Context, id int32, changes []balance.RateChange) error {
-	current := brokerReport{Broker: balance.Broker{ID: id}}
+	current := brokerReport{ID: id}
 	if err := b.readBrokerConfigs(ctx, &current); err != nil {
 		return err
 	}

@@ -134,7 +134,7 @@ func (b *Balancer) readBrokers(ctx context.Context, v *View) ([]brokerReport, er
 	for id, old := range b.known {
 		if _, listed := v.registered[id]; !listed && !v.listsFenced {
 			reports = append(reports, brokerReport{
-				Broker: balance.Broker{ID: id, Rack: old.Rack, Drain: old.Drain, Down: true, Fenced: true},
+				ID: id, Rack: old.Rack, Drain: old.Drain, Down: true, Fenced: true,
 			})
 		}
 	}

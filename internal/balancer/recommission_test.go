@@ -16,7 +16,7 @@ func TestABrokerThatIsDownKeepsNoOtherCordoned(t *testing.T) {
 		altered = append(altered, broker)
 		return req.ResponseKind(), nil
 	}, Events{Notice: func(string) {}})
-	view := &View{Cluster: balance.Cluster{Brokers: []balance.Broker{{ID: 2}, {ID: 3, Down: true}, {ID: 4}}}}
+	view := &View{Brokers: []balance.Broker{{ID: 2}, {ID: 3, Down: true}, {ID: 4}}}
 	lifted := map[int32]bool{}
 	err := b.liftCordons(t.Context(), view, []int32{3, 4}, lifted)
 	if err == nil || !slices.Equal(altered, []int32{4}) {

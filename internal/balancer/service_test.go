@@ -36,7 +36,7 @@ func TestOnlyTheActiveControllerSendsRequests(t *testing.T) {
 		var requests atomic.Int32
 		var log strings.Builder
 		s := NewService(ServiceConfig{
-			LoopConfig: balance.LoopConfig{Interval: 10 * time.Second},
+			Interval:   10 * time.Second,
 			Leadership: func() (int32, bool) { return 1, active.Load() },
 			Connect: func() (Admin, func()) {
 				return func(context.Context, int32, kmsg.Request) (kmsg.Response, error) {
@@ -67,7 +67,7 @@ func TestTheMetricsShowTheLastRound(t *testing.T) {
 	for range 2 {
 		current.publish(&balance.LoopStatus{
 			State: balance.LoopMoving, Dead: []int32{7},
-			Status: balance.Status{Finished: 3, Running: 2, BytesLeft: 99, Blocked: make([]balance.Blocked, 4)},
+			Finished: 3, Running: 2, BytesLeft: 99, Blocked: make([]balance.Blocked, 4),
 		})
 	}
 	wantMetrics(t, s, `state{state="moving"} 1`, `state{state="idle"} 0`, "moves_requested_total 1",

@@ -109,12 +109,12 @@ func ProtocolName(protocol int16) string { return protocolNames[protocol] }
 func (l *loader) deriveProtocols() {
 	key := setting.ListenerSecurityProtocolMap
 	for _, e := range parsePairs(l.String(key)) {
-		at := strings.LastIndexByte(e, ':')
-		if at < 0 {
+		before, after, ok := strings.CutLast(e, ":")
+		if !ok {
 			l.fail(key.Name(), "each entry should be in the form NAME:PROTOCOL: "+e)
 			return
 		}
-		name, protocol := strings.TrimSpace(e[:at]), strings.TrimSpace(e[at+1:])
+		name, protocol := strings.TrimSpace(before), strings.TrimSpace(after)
 		n := slices.Index(protocolNames[:], strings.ToUpper(protocol))
 		if n < 0 {
 			l.fail(key.Name(), "Invalid security protocol `"+protocol+"` defined in "+key.Name())

@@ -13,7 +13,6 @@ import (
 
 	"github.com/kalda/kalda/internal/balancer"
 	"github.com/kalda/kalda/internal/config/setting"
-	"github.com/kalda/kalda/internal/core/balance"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/peer"
 	"github.com/kalda/kalda/internal/transport"
@@ -35,14 +34,12 @@ func (n *kraftNode) buildBalancer() error {
 	}
 	delay := min(n.cfg.Int64(setting.KaldaBalancerRebuildDelayMs), math.MaxInt64/int64(time.Millisecond))
 	n.balancer = balancer.NewService(balancer.ServiceConfig{
-		LoopConfig: balance.LoopConfig{
-			MaxDiskPercent: n.cfg.Int(setting.KaldaBalancerMaxDiskPercent),
-			Rate:           n.cfg.Int64(setting.KaldaBalancerThrottleBytesPerSecond),
-			MovesPerBroker: n.cfg.Int(setting.KaldaBalancerMovesPerBroker),
-			Interval:       n.cfg.Duration(setting.KaldaBalancerIntervalMs),
-			RebuildDelay:   time.Duration(delay) * time.Millisecond,
-			MaxDownPercent: n.cfg.Int(setting.KaldaBalancerMaxDownPercent),
-		},
+		MaxDiskPercent: n.cfg.Int(setting.KaldaBalancerMaxDiskPercent),
+		Rate:           n.cfg.Int64(setting.KaldaBalancerThrottleBytesPerSecond),
+		MovesPerBroker: n.cfg.Int(setting.KaldaBalancerMovesPerBroker),
+		Interval:       n.cfg.Duration(setting.KaldaBalancerIntervalMs),
+		RebuildDelay:   time.Duration(delay) * time.Millisecond,
+		MaxDownPercent: n.cfg.Int(setting.KaldaBalancerMaxDownPercent),
 		UncleanDefault: n.anyUncleanDefault,
 		Leadership: func() (int32, bool) {
 			s := n.quorum.Status()

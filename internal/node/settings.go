@@ -58,20 +58,18 @@ func quorumConfig(c *config.Server, id identity) quorum.Config {
 
 func controllerConfig(c *config.Server, id identity) controller.Config {
 	return controller.Config{
-		Rules: meta.Rules{
-			Self: meta.NodeID(c.NodeID), ClusterID: id.cluster,
-			Partitions:            int32(c.Int(setting.NumPartitions)),
-			ReplicationFactor:     int16(c.Int(setting.DefaultReplicationFactor)),
-			MinISR:                c.Int(setting.MinInSyncReplicas),
-			Unclean:               c.Bool(setting.UncleanLeaderElectionEnable),
-			TopicDeletionDisabled: !c.Bool(setting.DeleteTopicEnable),
-			Topics: meta.TopicRules{
-				MinReplicationFactor: c.Int(setting.KaldaTopicRulesMinReplicationFactor),
-				MinISR:               c.Int(setting.KaldaTopicRulesMinInSyncReplicas),
-				MaxPartitions:        c.Int(setting.KaldaTopicRulesMaxPartitions),
-				Names:                c.TopicNames,
-				Protected:            c.ProtectedTopics,
-			},
+		Self: meta.NodeID(c.NodeID), ClusterID: id.cluster,
+		Partitions:            int32(c.Int(setting.NumPartitions)),
+		ReplicationFactor:     int16(c.Int(setting.DefaultReplicationFactor)),
+		MinISR:                c.Int(setting.MinInSyncReplicas),
+		Unclean:               c.Bool(setting.UncleanLeaderElectionEnable),
+		TopicDeletionDisabled: !c.Bool(setting.DeleteTopicEnable),
+		Topics: meta.TopicRules{
+			MinReplicationFactor: c.Int(setting.KaldaTopicRulesMinReplicationFactor),
+			MinISR:               c.Int(setting.KaldaTopicRulesMinInSyncReplicas),
+			MaxPartitions:        c.Int(setting.KaldaTopicRulesMaxPartitions),
+			Names:                c.TopicNames,
+			Protected:            c.ProtectedTopics,
 		},
 		Broker:                c.Broker,
 		FastFailover:          c.Bool(setting.KaldaFastFailoverEnable),

@@ -23,7 +23,7 @@ func (q *Quorum) Change(ctx context.Context, req kraft.Request) (kraft.Response,
 	err := q.tryEnqueue(func(now time.Time) {
 		if ctx.Err() != nil {
 			answer <- &kraft.VoterResponse{
-				Status: kraft.Status{Error: kerr.RequestTimedOut}, Message: "The call ended before the change began.",
+				Error: kerr.RequestTimedOut, Message: "The call ended before the change began.",
 			}
 			return
 		}

@@ -124,7 +124,7 @@ func decodeVoterResponse(resp kmsg.Response) kraft.Response {
 	case *kmsg.UpdateRaftVoterResponse:
 		return outcome(r.ErrorCode, nil)
 	case *kmsg.ApiVersionsResponse:
-		out := &kraft.VersionsResponse{Status: kraft.Status{TopLevelError: kerr.Code(r.ErrorCode)}}
+		out := &kraft.VersionsResponse{TopLevelError: kerr.Code(r.ErrorCode)}
 		for _, f := range r.SupportedFeatures {
 			if f.Name == record.FeatureKRaft {
 				out.Min, out.Max = f.MinVersion, f.MaxVersion

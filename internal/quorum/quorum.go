@@ -140,8 +140,8 @@ func (c *Config) coreConfig() (kraft.Config, error) {
 	}
 	for _, v := range c.Voters {
 		k.StaticVoters = append(k.StaticVoters, kraft.Voter{
-			ReplicaKey: kraft.Key{ID: kraft.ID(v.ID)},
-			Endpoints:  []kraft.Endpoint{{Name: k.Listener, Host: v.Host, Port: v.Port}},
+			ID:        kraft.ID(v.ID),
+			Endpoints: []kraft.Endpoint{{Name: k.Listener, Host: v.Host, Port: v.Port}},
 		})
 	}
 	for _, s := range c.BootstrapServers {

@@ -55,7 +55,7 @@ func PlanRepair(fsys vfs.FS, dir string) (*Repair, error) {
 	for len(segments) > 1 && segments[1].offset <= r.Snapshot.Offset {
 		r.covered, segments = append(r.covered, segments[0]), segments[1:]
 	}
-	start := logMark{EpochEnd: kraft.EpochEnd{Epoch: r.Snapshot.Epoch, End: r.Snapshot.Offset}}
+	start := logMark{Epoch: r.Snapshot.Epoch, End: r.Snapshot.Offset}
 	r.scan = logScan{segments: segments, start: start, kept: start}
 	if err := visitIntactBatches(fsys, segments, r.addBatch); err != nil {
 		return nil, err

@@ -23,7 +23,7 @@ func VoterConfig(voters ...kraft.ID) EngineConfig {
 	}
 	for _, id := range voters {
 		cfg.StaticVoters = append(cfg.StaticVoters, kraft.Voter{
-			ReplicaKey: kraft.Key{ID: id}, Endpoints: []kraft.Endpoint{{Name: "C", Host: "h", Port: uint16(id)}},
+			ID: id, Endpoints: []kraft.Endpoint{{Name: "C", Host: "h", Port: uint16(id)}},
 		})
 	}
 	return EngineConfig{Core: cfg, RetentionBytes: -1, Retention: -1, Logger: slog.New(slog.DiscardHandler)}

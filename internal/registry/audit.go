@@ -32,10 +32,8 @@ func (q *request) serveAudited(r route) (any, error) {
 func (q *request) auditEntry(r route, answer any, err error) audit.Entry {
 	client := q.user.Client()
 	e := audit.Entry{
-		Actor: audit.Actor{
-			Principal: client.Principal.String(), Host: client.Host.Unmap().String(),
-			Client: q.http.UserAgent(), Via: "registry",
-		},
+		Principal: client.Principal.String(), Host: client.Host.Unmap().String(),
+		Client: q.http.UserAgent(), Via: "registry",
 		Operation: r.method + " " + q.http.URL.Path, Resource: "Subject:" + q.subject, Result: audit.Done,
 	}
 	var details []string

@@ -37,7 +37,7 @@ func FuzzRequestBodies(f *testing.F) {
 			records, _ := s.PlanConfig("a", settings)
 			apply(records)
 		}
-		r := registration{Request: subjects.Request{Subject: "a"}}
+		r := registration{Subject: "a"}
 		if decodeJSON(schema, &r) != nil {
 			return
 		}

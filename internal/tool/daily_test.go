@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/query/kafkaquery"
 	"github.com/kalda/kalda/internal/testing/clustertest"
 	"github.com/kalda/kalda/internal/tool/cli"
@@ -149,7 +148,7 @@ func TestLag_AgeFromRecords(t *testing.T) {
 		t.Fatal(err)
 	}
 	group := &kafkaquery.Group{Offsets: []kafkaquery.Offset{
-		{TopicPartition: ident.TopicPartition{Topic: "a"}, Next: 1, End: 2, Lag: 1, Age: kafkaquery.Unknown},
+		{Topic: "a", Next: 1, End: 2, Lag: 1, Age: kafkaquery.Unknown},
 	}}
 	err = cluster.ReadAges(t.Context(), []*kafkaquery.Group{group})
 	if age := group.Offsets[0].Age; err != nil || age.Round(time.Hour) != time.Hour {

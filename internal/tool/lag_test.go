@@ -61,7 +61,7 @@ func TestLag_SkipsAbortedRecords(t *testing.T) {
 			"the leader": cluster.LoadAges, "the records": cluster.ReadAges,
 		} {
 			group := &kafkaquery.Group{Offsets: []kafkaquery.Offset{
-				{TopicPartition: ident.TopicPartition{Topic: "a"}, End: end, Lag: end, Age: kafkaquery.Unknown},
+				{Topic: "a", End: end, Lag: end, Age: kafkaquery.Unknown},
 			}}
 			check(load(t.Context(), []*kafkaquery.Group{group}))
 			if age := group.Offsets[0].Age; age < 0 || age.Round(time.Hour) != want {

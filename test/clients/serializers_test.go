@@ -123,7 +123,7 @@ func TestSerializers(t *testing.T) {
 	suite.Must(t, err)
 	suite.Must(t, node.Start())
 	t.Cleanup(func() { suite.Must(t, node.Stop(syscall.SIGTERM)) })
-	s := serializersTest{target: target{Env: e, address: node.Address()}, url: "http://" + listener}
+	s := serializersTest{Env: e, address: node.Address(), url: "http://" + listener}
 	s.check(t)
 }
 
@@ -139,7 +139,7 @@ func TestSecuredSerializers(t *testing.T) {
 			suite.Must(t, n.kalda(n.adminFile, "topics", "--create", "--topic", topic, "--partitions", "1"))
 		}
 	}
-	s := serializersTest{target: target{Env: e, address: n.address}, url: n.registry}
+	s := serializersTest{Env: e, address: n.address, url: n.registry}
 	s.userFile = n.createUser(t, "shop", clientFormat{name: "librdkafka"}, rights...)
 	suite.Must(t, s.logIn(), s.writeToolsFile())
 	s.check(t)

@@ -14,7 +14,7 @@ func TestLedgerNamesEachFault(t *testing.T) {
 	const last = minLedgerRecords - 1
 	var l *Ledger
 	var log []history.Record // In its two partitions, record n+2 follows record n.
-	older := history.Record{Position: history.Position{Partition: "t-1"}, Value: "older"}
+	older := history.Record{Partition: "t-1", Value: "older"}
 	for _, c := range []struct {
 		name string
 		harm func()

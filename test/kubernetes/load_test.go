@@ -141,7 +141,7 @@ func printedRecords(log string) (records []history.Record) {
 	line := regexp.MustCompile(`Partition:(\d+)\tOffset:(\d+)\t(\d+)\n`)
 	for _, match := range line.FindAllStringSubmatch(log, -1) {
 		offset, _ := strconv.ParseInt(match[2], 10, 64)
-		r := history.Record{Position: history.Position{Partition: match[1], Offset: offset}, Value: match[3]}
+		r := history.Record{Partition: match[1], Offset: offset, Value: match[3]}
 		if !seen[r] {
 			seen[r] = true
 			records = append(records, r)

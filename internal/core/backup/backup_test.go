@@ -35,7 +35,7 @@ func TestExpiry(t *testing.T) {
 		{"delete", "60000", 31 * time.Second, true},
 	} {
 		x := NewExpiry(c.policy, c.retention, "")
-		x.Add(backupfile.Entry{Chunk: backupfile.Chunk{OldestMs: now.Add(-c.age).UnixMilli()}, Size: 1}, nil, now)
+		x.Add(backupfile.Entry{OldestMs: now.Add(-c.age).UnixMilli(), Size: 1}, nil, now)
 		if x.Any() != c.want || c.want && x.RaisedMs(now) < (c.age+time.Hour).Milliseconds() {
 			t.Errorf("%+v: Any() = %v and RaisedMs() = %d; want %v, and if true at least the age plus an hour",
 				c, x.Any(), x.RaisedMs(now), c.want)

@@ -81,7 +81,7 @@ func NewLoop(cfg LoopConfig) *Loop {
 		downTimeout = min(downTimeout, cfg.RebuildDelay)
 	}
 	return &Loop{cfg: cfg, fencedSince: map[NodeID]time.Time{}, executor: NewExecutor(Config{
-		Goals: Goals{MaxDiskPercent: cfg.MaxDiskPercent}, Rate: cfg.Rate, MovesPerBroker: cfg.MovesPerBroker,
+		MaxDiskPercent: cfg.MaxDiskPercent, Rate: cfg.Rate, MovesPerBroker: cfg.MovesPerBroker,
 		DownTimeout: downTimeout, Owner: LoopOwner,
 	})}
 }

@@ -57,7 +57,7 @@ func (l *layout) changeFactor(p *part, factor int) string {
 
 // destinationOfNewReplica chooses as if the replica were drained from a broker without a rack.
 func (l *layout) destinationOfNewReplica(p *part) *broker {
-	source := &broker{Broker: Broker{Drain: true}}
+	source := &broker{Drain: true}
 	extended := *p
 	extended.at = append(slices.Clone(p.at), source)
 	return l.destination(&extended, source, 0)

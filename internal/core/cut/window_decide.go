@@ -206,7 +206,7 @@ func (c *closure) keepInputs(p *part) {
 }
 
 func (c *closure) outcome() Outcome {
-	o := Outcome{Decision: Decision{Doubts: c.doubts.Sorted()}, Positions: map[Key]backupfile.Position{}}
+	o := Outcome{Doubts: c.doubts.Sorted(), Positions: map[Key]backupfile.Position{}}
 	o.Idle = true
 	latest := maps.Clone(c.plainCommit)
 	repeating := map[string]bool{}

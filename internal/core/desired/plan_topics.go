@@ -30,8 +30,8 @@ func IsInternal(topic string) bool {
 
 func (p *planner) planTopic(t *Topic) {
 	c := &TopicChange{
-		Outline: Outline{Kind: "topic", Name: t.Name, Place: t.Place, Action: Change},
-		Entry:   t, Set: map[string]string{},
+		Kind: "topic", Name: t.Name, Place: t.Place, Action: Change,
+		Entry: t, Set: map[string]string{},
 	}
 	live := p.cluster.Topics[t.Name]
 	switch {

@@ -43,8 +43,8 @@ func IsPortableName(name string) bool {
 
 func (p *planner) planUser(u *User) {
 	c := &UserChange{
-		Outline: Outline{Kind: "user", Name: u.Name, Place: u.Place, Action: Change},
-		Entry:   u, SetQuotas: map[string]float64{},
+		Kind: "user", Name: u.Name, Place: u.Place, Action: Change,
+		Entry: u, SetQuotas: map[string]float64{},
 	}
 	live := p.cluster.Users[u.Name]
 	if u.Delete {

@@ -12,7 +12,6 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/kalda/kalda/internal/format/batch"
-	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/nullable"
 )
@@ -142,8 +141,8 @@ func (m *classicSimulation) input(t *rapid.T) Input {
 	in := &Commit{Group: id, Member: member, Instance: instance, Generation: generation, Retention: -1}
 	for i := range rapid.IntRange(1, 3).Draw(t, "offsets") {
 		in.Offsets = append(in.Offsets, CommitOffset{
-			TopicPartition: ident.TopicPartition{Topic: string("tu"[i%2]), Partition: int32(i)},
-			Offset:         int64(m.ref),
+			Topic: string("tu"[i%2]), Partition: int32(i),
+			Offset: int64(m.ref),
 		})
 	}
 	return in

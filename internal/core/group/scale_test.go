@@ -6,8 +6,6 @@ import (
 	"slices"
 	"testing"
 	"time"
-
-	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // scaleHarness is a harness with the topics t0, t1 and so on. Its step method treats every append as
@@ -44,7 +42,7 @@ func (s *scaleHarness) commitAll(group string) *Commit {
 	in := &Commit{Group: group, Generation: -1, Retention: -1}
 	for _, topic := range s.topics {
 		for n := range s.partitionCounts[topic] {
-			in.Offsets = append(in.Offsets, CommitOffset{TopicPartition: ident.TopicPartition{Topic: topic, Partition: n}})
+			in.Offsets = append(in.Offsets, CommitOffset{Topic: topic, Partition: n})
 		}
 	}
 	return in

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/streams"
-	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
@@ -51,10 +50,9 @@ func TestStreamsCommitsUnderRandomEvents(t *testing.T) {
 		threads := mixedThreads()
 		past := map[ownership]bool{}
 		code := func(o ownership) kerr.Code {
-			return a.core.checkTxnCommit(a.core.group("g"), &TxnCommit{Commit: Commit{
+			return a.core.checkTxnCommit(a.core.group("g"), &TxnCommit{
 				Group: "g", Member: o.member, Generation: o.epoch, SupportsMemberEpochs: true,
-				Offsets: []CommitOffset{{TopicPartition: ident.TopicPartition{Topic: "in", Partition: o.partition}}},
-			}})
+				Offsets: []CommitOffset{{Topic: "in", Partition: o.partition}}})
 		}
 		for step := range 200 {
 			a.randomStep(r, threads[r.IntN(len(threads))])

@@ -12,7 +12,6 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/streams"
 	"github.com/kalda/kalda/internal/format/batch"
-	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
 )
@@ -239,7 +238,7 @@ func (a *streamsApp) randomStep(r *rand.Rand, th *streamThread) {
 }
 
 func (a *streamsApp) commit(th *streamThread, epoch, partition int32) kerr.Code {
-	offsets := []CommitOffset{{TopicPartition: ident.TopicPartition{Topic: "in", Partition: partition}, Offset: 7}}
+	offsets := []CommitOffset{{Topic: "in", Partition: partition, Offset: 7}}
 	return a.step(&Commit{Group: "g", Member: th.id, Generation: epoch, SupportsMemberEpochs: true, Retention: -1, Offsets: offsets}).(*PartitionCodes).Code
 }
 

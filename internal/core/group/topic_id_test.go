@@ -24,7 +24,7 @@ func TestOffsetsBelongToATopicID(t *testing.T) {
 	}
 	commit := func(partition int32, topic UUID, offset int64) *Commit {
 		return &Commit{Group: "g", Generation: -1, Retention: -1, Offsets: []CommitOffset{
-			{TopicPartition: ident.TopicPartition{Topic: "t", Partition: partition}, TopicID: topic, Offset: offset},
+			{Topic: "t", Partition: partition, TopicID: topic, Offset: offset},
 		}}
 	}
 	want := func(in *Fetch, omitted bool, offsets ...int64) {
@@ -56,7 +56,7 @@ func TestOffsetsBelongToATopicID(t *testing.T) {
 // The log refuses the first tombstone. Without another, the next coordinator would serve the offset.
 func TestRefusedTombstoneIsRetriedAroundATransaction(t *testing.T) {
 	offset := Commit{Group: "g", Generation: -1, Retention: -1, Offsets: []CommitOffset{
-		{TopicPartition: ident.TopicPartition{Topic: "t", Partition: 0}, Offset: 7},
+		{Topic: "t", Partition: 0, Offset: 7},
 	}}
 	pending := &TxnCommit{Commit: offset, ProducerID: 1}
 	for name, steps := range map[string]struct{ before, after []Input }{

@@ -273,7 +273,7 @@ func (c *Core) onFailure(in RequestFailed) {
 		c.onConnectionRefused(p)
 	}
 	if in.Unsupported && p.id == membershipPeerID {
-		c.onVoterResponse(p, &VoterResponse{Status: Status{Error: kerr.UnsupportedVersion}})
+		c.onVoterResponse(p, &VoterResponse{Error: kerr.UnsupportedVersion})
 	}
 }
 

@@ -13,7 +13,7 @@ func fetchSizes(t *testing.T, snapshot bool, configured int32, ms []int) (sizes 
 		Self: Key{ID: 2}, Listener: "C", ElectionTimeout: time.Second, ElectionBackoffMax: time.Second,
 		FetchTimeout: 2 * time.Second, RequestTimeout: 2 * time.Second, FetchWait: time.Second,
 		FetchMaxBytes: configured, FetchSnapshotMaxBytes: configured,
-		StaticVoters: []Voter{{ReplicaKey: Key{ID: 1}, Endpoints: []Endpoint{{Name: "C", Host: "h", Port: 1}}}},
+		StaticVoters: []Voter{{ID: 1, Endpoints: []Endpoint{{Name: "C", Host: "h", Port: 1}}}},
 	}
 	now, status, data := time.Unix(1, 0), Status{Leader: 1, Epoch: 1}, make([]byte, maxFetchBytes)
 	c, err := New(cfg, DiskState{Election: Election{Epoch: 1, Leader: 1, Voted: Key{ID: NoID}}}, now)

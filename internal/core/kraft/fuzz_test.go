@@ -21,7 +21,7 @@ func FuzzStep(f *testing.F) {
 			RetryBackoff: time.Millisecond, FetchMaxBytes: 100, FetchSnapshotMaxBytes: 100, MaxFetches: 4,
 		}
 		for id := ID(1); id <= 3; id++ {
-			cfg.StaticVoters = append(cfg.StaticVoters, Voter{ReplicaKey: Key{ID: id}, Endpoints: at(id)})
+			cfg.StaticVoters = append(cfg.StaticVoters, Voter{ID: id, Endpoints: at(id)})
 		}
 		now := time.Unix(1, 0)
 		c, err := New(cfg, DiskState{Election: Election{Leader: NoID, Voted: Key{ID: NoID}}}, now)

@@ -10,9 +10,9 @@ import (
 func TestRouteTo(t *testing.T) {
 	at := func(host string) Endpoint { return Endpoint{Name: "C", Host: host} }
 	voters := []Voter{
-		{ReplicaKey: Key{ID: 1}, Endpoints: []Endpoint{at("a")}},
-		{ReplicaKey: Key{ID: 2}, Endpoints: []Endpoint{at("b")}},
-		{ReplicaKey: Key{ID: 3}, Endpoints: []Endpoint{at("c")}},
+		{ID: 1, Endpoints: []Endpoint{at("a")}},
+		{ID: 2, Endpoints: []Endpoint{at("b")}},
+		{ID: 3, Endpoints: []Endpoint{at("c")}},
 	}
 	for _, tc := range []struct{ own, bootstrap, static, want string }{
 		{"a", "a b c", "", "b b b b"},
@@ -26,7 +26,7 @@ func TestRouteTo(t *testing.T) {
 			c.cfg.BootstrapServers = append(c.cfg.BootstrapServers, at(host))
 		}
 		if tc.static != "" {
-			c.cfg.StaticVoters = []Voter{{ReplicaKey: Key{ID: 2}, Endpoints: []Endpoint{at(tc.static)}}}
+			c.cfg.StaticVoters = []Voter{{ID: 2, Endpoints: []Endpoint{at(tc.static)}}}
 		}
 		var tried []string
 		p := &peer{id: 2}

@@ -11,7 +11,7 @@ func (c *Core) onVote(in IncomingRequest, r *VoteRequest) {
 	if c.isFromRivalQuorum(r.Voter) && !isEmptyOutdatedCandidate {
 		// Unlike a rival leader's BeginQuorumEpoch, this request does not stop the node, because the candidate may
 		// be a voter that was removed long ago.
-		c.reply(in, &VoteResponse{Status: Status{Error: kerr.InvalidVoterKey, Leader: NoID, Epoch: r.Epoch}})
+		c.reply(in, &VoteResponse{Error: kerr.InvalidVoterKey, Leader: NoID, Epoch: r.Epoch})
 		return
 	}
 	code := c.checkVote(r)

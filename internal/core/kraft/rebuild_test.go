@@ -25,7 +25,7 @@ func TestTakeover_Plan(t *testing.T) {
 		}
 		cfg := Config{Self: takeover.Voter.ReplicaKey, CanVote: true, ElectionTimeout: time.Second}
 		if cfg.StaticVoters = []Voter{takeover.Voter}; dynamic {
-			cfg.StaticVoters = append(cfg.StaticVoters, Voter{ReplicaKey: Key{ID: 1}}, Voter{ReplicaKey: Key{ID: 3}})
+			cfg.StaticVoters = append(cfg.StaticVoters, Voter{ID: 1}, Voter{ID: 3})
 		}
 		c, err := New(cfg, disk, time.Unix(2, 0))
 		if err != nil {
@@ -90,7 +90,7 @@ func TestFollower_TakesNoSnapshotBelowACommittedRecord(t *testing.T) {
 			log: Log{End: 20, Epochs: []EpochStart{{3, 0}}},
 		}
 		c.onFetchResponse(&peer{id: 1}, &FetchResponse{
-			Status: Status{Leader: NoID, Epoch: 5}, Snapshot: &SnapshotID{10, 4},
+			Leader: NoID, Epoch: 5, Snapshot: &SnapshotID{10, 4},
 		})
 		if (c.effects.Fatal != nil) != tc.stops || (c.download == nil) != tc.stops {
 			t.Errorf("%+v: download %v, error %v", tc, c.download, c.effects.Fatal)
@@ -105,7 +105,7 @@ func TestBroker_TakesNoSnapshotBelowItsHighWatermark(t *testing.T) {
 			log: Log{End: 20, Epochs: []EpochStart{{3, 0}}},
 		}
 		c.onFetchResponse(&peer{id: 1}, &FetchResponse{
-			Status: Status{Leader: NoID, Epoch: 5}, Snapshot: &SnapshotID{10, 4},
+			Leader: NoID, Epoch: 5, Snapshot: &SnapshotID{10, 4},
 		})
 		if c.effects.Fatal == nil || c.download != nil || !strings.Contains(c.effects.Fatal.Error(), "on a controller") {
 			t.Errorf("first high watermark %d: download %v, error %v", firstHW, c.download, c.effects.Fatal)
@@ -120,7 +120,7 @@ func TestFollower_AppendsOnlyOnceItsHistoryIsVerified(t *testing.T) {
 	}
 	for _, want := range []Offset{20, 21} {
 		c.onFetchResponse(&peer{id: 1}, &FetchResponse{
-			Status: Status{Leader: NoID, Epoch: 3}, HighWatermark: NoOffset,
+			Leader: NoID, Epoch: 3, HighWatermark: NoOffset,
 			Batches: []Batch{{Base: 20, Last: 20, Epoch: 3}},
 		})
 		if c.log.End != want || !c.fetchedFromLeader {
@@ -141,7 +141,7 @@ func TestRebuiltQuorum_SnapshotIsTakenOnlyByAStartingBrokerOrAnEmptyNode(t *test
 			firstHW: tc.firstHW, log: Log{End: tc.end},
 		}
 		c.onFetchResponse(&peer{id: 1}, &FetchResponse{
-			Status: Status{Leader: NoID, Epoch: c.epoch}, Snapshot: &SnapshotID{100, c.epoch},
+			Leader: NoID, Epoch: c.epoch, Snapshot: &SnapshotID{100, c.epoch},
 		})
 		if (c.effects.Fatal != nil) != tc.stops || (c.download == nil) != tc.stops {
 			t.Errorf("%+v: download %v, error %v", tc, c.download, c.effects.Fatal)

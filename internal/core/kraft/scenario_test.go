@@ -200,7 +200,7 @@ func (s *scenario) runFaultCommand(d *datadriven.TestData, ids []ID) {
 
 func failure(d *datadriven.TestData, tag uint64) Input {
 	if d.HasArg("foreign") {
-		return IncomingResponse{RequestID: tag, Body: &FetchResponse{Status: Status{TopLevelError: kerr.InconsistentClusterID}}}
+		return IncomingResponse{RequestID: tag, Body: &FetchResponse{TopLevelError: kerr.InconsistentClusterID}}
 	}
 	return RequestFailed{RequestID: tag, Unsupported: d.HasArg("unsupported"), ConnectionRefused: d.HasArg("refused")}
 }
@@ -254,7 +254,7 @@ func (s *scenario) create(d *datadriven.TestData) {
 	var set []Voter
 	at := func(id int) Endpoint { return Endpoint{Name: "CONTROLLER", Host: fmt.Sprint("host", id), Port: 9093} }
 	for _, id := range voters {
-		v := Voter{ReplicaKey: Key{ID: ID(id)}, Endpoints: []Endpoint{at(id)}}
+		v := Voter{ID: ID(id), Endpoints: []Endpoint{at(id)}}
 		if d.HasArg("dynamic") {
 			v.Dir[0], v.MaxVersion = byte(id), MaxKRaftVersion
 		}

@@ -36,8 +36,8 @@ func commitPlan(t *testing.T, p *meta.Planner, recs [][]byte) {
 
 var (
 	sampleACL = acl.Binding{
-		Pattern: acl.Pattern{Resource: acl.Topic, Type: acl.Literal, Name: "t"},
-		Entry:   acl.Entry{Principal: "User:a", Host: "10.0.0.0/8", Operation: acl.Read, Permission: acl.Allow},
+		Resource: acl.Topic, Type: acl.Literal, Name: "t",
+		Principal: "User:a", Host: "10.0.0.0/8", Operation: acl.Read, Permission: acl.Allow,
 	}
 	everyACL = acl.Filter{
 		Resource: acl.AnyResource, PatternType: acl.AnyPattern, Operation: acl.AnyOperation, Permission: acl.AnyPermission,

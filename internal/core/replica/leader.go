@@ -63,7 +63,7 @@ type follower struct {
 
 func newFollower(id meta.NodeID) follower {
 	return follower{
-		FollowerFetch: FollowerFetch{Replica: id, BrokerEpoch: NoBrokerEpoch, LogStart: -1, LogEnd: -1},
+		Replica: id, BrokerEpoch: NoBrokerEpoch, LogStart: -1, LogEnd: -1,
 	}
 }
 

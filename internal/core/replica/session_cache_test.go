@@ -43,7 +43,7 @@ func TestSessions_EvictionAgreesWithAScan(t *testing.T) {
 				if s, _ := c.Begin(now, all[i].id, all[i].epoch, false); s == nil {
 					all = append(all[:i], all[i+1:]...)
 				} else {
-					s.Put(SessionPartition{PartitionKey: PartitionKey{Topic: "t", Partition: r.Int32N(9)}})
+					s.Put(SessionPartition{Topic: "t", Partition: r.Int32N(9)})
 					s.Forget(PartitionKey{Topic: "t", Partition: r.Int32N(9)})
 					c.End(s)
 				}

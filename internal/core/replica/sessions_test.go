@@ -13,7 +13,7 @@ var t0 = time.Unix(1_700_000_000, 0)
 func filled(n int) *Session {
 	s := new(Session)
 	for i := range n {
-		s.Put(SessionPartition{PartitionKey: PartitionKey{Topic: "t", Partition: int32(i)}})
+		s.Put(SessionPartition{Topic: "t", Partition: int32(i)})
 	}
 	return s
 }

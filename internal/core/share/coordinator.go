@@ -278,7 +278,7 @@ func (s *partitionState) stampNewSnapshot(now time.Time, snapshotEpoch int32) {
 
 func (s *Coordinator) onInitialize(now time.Time, in *Initialize) *Answer {
 	key := in.recordKey()
-	state := &partitionState{ShareState: record.ShareState{StateEpoch: in.StateEpoch, StartOffset: in.Start}}
+	state := &partitionState{StateEpoch: in.StateEpoch, StartOffset: in.Start}
 	if in.Start == -1 {
 		state.DeliveryComplete = -1 // It is unknown until the leader chooses the start offset.
 	}

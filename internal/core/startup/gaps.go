@@ -27,7 +27,7 @@ func AddGaps(gaps []Gap, lost []logdir.Range) (merged []Gap) {
 	for _, gap := range all {
 		if n := len(merged); n > 0 && merged[n-1].Next >= gap.First {
 			last := merged[n-1]
-			merged[n-1] = Gap{Range: logdir.Range{First: last.First, Next: max(last.Next, gap.Next)}}
+			merged[n-1] = Gap{First: last.First, Next: max(last.Next, gap.Next)}
 		} else {
 			merged = append(merged, gap)
 		}

@@ -97,10 +97,10 @@ func TestMake_AGapThatApacheMayHaveServedIsAccepted(t *testing.T) {
 
 func TestAddGaps_JudgesAGapThatGrowsAnew(t *testing.T) {
 	lost := func(first, next batch.Offset) Gap {
-		return Gap{Range: logdir.Range{First: first, Next: next}, Lost: true}
+		return Gap{First: first, Next: next, Lost: true}
 	}
 	got := AddGaps([]Gap{lost(10, 20), lost(50, 60)}, []logdir.Range{{First: 0, Next: 20}, {First: 30, Next: 40}})
-	want := []Gap{{Range: logdir.Range{Next: 20}}, {Range: logdir.Range{First: 30, Next: 40}}, lost(50, 60)}
+	want := []Gap{{Next: 20}, {First: 30, Next: 40}, lost(50, 60)}
 	if !slices.Equal(got, want) {
 		t.Errorf("AddGaps() = %+v; want %+v", got, want)
 	}

@@ -25,7 +25,7 @@ type site struct {
 }
 
 func newSite() *site {
-	s := &site{Input: Input{Self: 1, LogDirs: []string{"/a", "/b"}}, isr: []meta.NodeID{1, 2}}
+	s := &site{Self: 1, LogDirs: []string{"/a", "/b"}, isr: []meta.NodeID{1, 2}}
 	for i, path := range s.LogDirs {
 		s.dirs = append(s.dirs, Dir{
 			Survey: &logdir.Survey{Path: path, Clean: true, BrokerEpoch: -1},

@@ -24,12 +24,12 @@ type replica struct {
 func (pl *planner) newReplica(t *meta.Topic, number int32) *replica {
 	p, policy := t.Partition(number), pl.cleanupPolicy(t.Name)
 	r := &replica{
-		TopicPartition: ident.TopicPartition{Topic: t.Name, Partition: number},
-		topicID:        t.ID,
-		compacted:      strings.Contains(policy, "compact") || pl.WasCompacted[t.Name],
-		expires:        strings.Contains(policy, "delete"),
-		replicated:     len(p.Replicas) > 1,
-		refetchable:    isRefetchable(p, pl.Self),
+		Topic: t.Name, Partition: number,
+		topicID:     t.ID,
+		compacted:   strings.Contains(policy, "compact") || pl.WasCompacted[t.Name],
+		expires:     strings.Contains(policy, "delete"),
+		replicated:  len(p.Replicas) > 1,
+		refetchable: isRefetchable(p, pl.Self),
 	}
 	r.wasOffline = pl.WasOffline.Has(r.TopicPartition, t.ID)
 	switch {

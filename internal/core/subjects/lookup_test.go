@@ -46,15 +46,15 @@ func TestRegisterAfterATakeover(t *testing.T) {
 	lax := schemalog.Settings{"validateNewSchemas": []byte("false")}
 	log := settingsRecord(schemalog.TypeConfig, "lax", nil, lax)
 	for _, v := range []Version{
-		{ID: 1, Subject: "library", Body: schemalog.Body{Text: "!imported"}},
-		{ID: 2, Subject: "s", Body: schemalog.Body{Text: "a  b c"}},
-		{ID: 3, Subject: "s", Body: schemalog.Body{Text: "a b c"}},
-		{ID: 4, Subject: "s", Body: schemalog.Body{Text: "b  a c"}},
-		{ID: 5, Subject: "s", Body: schemalog.Body{Text: "c b a"}},
-		{ID: 6, Subject: "s", Body: schemalog.Body{Text: "?"}},
-		{ID: 7, Subject: "s", Body: schemalog.Body{Text: "d e", References: library}},
-		{ID: 8, Subject: "s", Body: schemalog.Body{Text: "!old"}},
-		{ID: 9, Subject: "slow", Body: schemalog.Body{Text: "slow"}},
+		{ID: 1, Subject: "library", Text: "!imported"},
+		{ID: 2, Subject: "s", Text: "a  b c"},
+		{ID: 3, Subject: "s", Text: "a b c"},
+		{ID: 4, Subject: "s", Text: "b  a c"},
+		{ID: 5, Subject: "s", Text: "c b a"},
+		{ID: 6, Subject: "s", Text: "?"},
+		{ID: 7, Subject: "s", Text: "d e", References: library},
+		{ID: 8, Subject: "s", Text: "!old"},
+		{ID: 9, Subject: "slow", Text: "slow"},
 	} {
 		v.Version = v.ID
 		log = append(log, v.Record())
@@ -83,7 +83,7 @@ func TestRegisterAfterATakeover(t *testing.T) {
 		{"unusable although validation is off", "lax", "!" + RuleUsable, nil, invalid},
 		{"a timeout is no mismatch", "slow", "a", nil, int(Timeout)},
 	} {
-		r := Request{Subject: c.subject, Body: schemalog.Body{Text: c.text, References: c.references}}
+		r := Request{Subject: c.subject, Text: c.text, References: c.references}
 		v, _, err := s.PlanRegister(wordLanguage{}, r)
 		var got int
 		if refusal, ok := errors.AsType[*Error](err); ok {
@@ -99,8 +99,8 @@ func TestRegisterAfterATakeover(t *testing.T) {
 
 func TestASkippedSpellingCanBeImported(t *testing.T) {
 	log, _ := new(State).PlanMode("", modeImport, false)
-	kept := Version{Subject: "kept", Version: 1, ID: 1, Body: schemalog.Body{Text: "a b"}}
-	skipped := Version{Subject: "skipped", Version: 3, ID: 1, Body: schemalog.Body{Text: "a  b"}}
+	kept := Version{Subject: "kept", Version: 1, ID: 1, Text: "a b"}
+	skipped := Version{Subject: "skipped", Version: 3, ID: 1, Text: "a  b"}
 	s := replayCompacted(append(log, kept.Record()))
 	err := s.Apply(skipped.Record())
 	if err == nil || !strings.Contains(err.Error(), `version 3 of subject "skipped" is not served`) {

@@ -23,7 +23,7 @@ var someSubjects = []string{"a", "ab", ":.c:a"}
 
 func planAny(s *State, random *rand.Rand) (records []schemalog.Record) {
 	subject, version, flag := someSubjects[random.IntN(3)], random.Int32N(4), random.IntN(2) == 0
-	r := Request{Subject: subject, Body: schemalog.Body{Text: fmt.Sprint(random.IntN(6))}}
+	r := Request{Subject: subject, Text: fmt.Sprint(random.IntN(6))}
 	switch random.IntN(8) {
 	case 0:
 		_, records, _ = s.PlanDeleteSubject(subject, flag)
@@ -95,8 +95,8 @@ func TestInvariants(t *testing.T) {
 
 func TestTombstoneReleasesARetiredID(t *testing.T) {
 	log, _ := new(State).PlanMode("", modeImport, false)
-	retired := schemalog.RetiredRecord(DefaultContext, &Version{ID: 1, Body: schemalog.Body{Text: "old"}})
-	s, r := replayCompacted(append(log, retired)), Request{Subject: "a", ID: 1, Body: schemalog.Body{Text: "new"}}
+	retired := schemalog.RetiredRecord(DefaultContext, &Version{ID: 1, Text: "old"})
+	s, r := replayCompacted(append(log, retired)), Request{Subject: "a", ID: 1, Text: "new"}
 	_, _, before := s.PlanRegister(anyText{}, r)
 	s.Apply(schemalog.Record{Key: retired.Key})
 	if _, _, after := s.PlanRegister(anyText{}, r); before == nil || after != nil {
@@ -108,7 +108,7 @@ func TestTombstoneReleasesARetiredID(t *testing.T) {
 func TestClashingIDStaysWithTheFirstSchema(t *testing.T) {
 	var log []schemalog.Record
 	for _, name := range []string{"first", "second"} {
-		v := Version{Subject: name, Version: 1, ID: 1, Body: schemalog.Body{Text: name}}
+		v := Version{Subject: name, Version: 1, ID: 1, Text: name}
 		log = append(log, v.Record())
 	}
 	_, records, err := replayCompacted(log).PlanDeleteVersion("first", 1, false)

@@ -16,7 +16,7 @@ func storeSettings(s *State, keyType, subject, value string) {
 }
 
 func storeVersion(s *State, subject, text, metadata string) {
-	v := Version{Subject: subject, Version: 1, ID: 1, Body: schemalog.Body{Text: text, Metadata: []byte(metadata)}}
+	v := Version{Subject: subject, Version: 1, ID: 1, Text: text, Metadata: []byte(metadata)}
 	s.Apply(v.Record())
 }
 
@@ -39,7 +39,7 @@ func TestInheritedSettingsApplyOrRefuse(t *testing.T) {
 			s := new(State)
 			storeSettings(s, schemalog.TypeConfig, scope, c.config)
 			storeVersion(s, "a", "old", c.previous)
-			r := Request{Subject: "a", Body: schemalog.Body{Text: "new"}}
+			r := Request{Subject: "a", Text: "new"}
 			_, checkErr := s.Check(anyText{}, r, 0)
 			v, records, err := s.PlanRegister(anyText{}, r)
 			got := fmt.Sprint(err)
@@ -83,7 +83,7 @@ func TestLookupFindsMergedAndRespelledMetadata(t *testing.T) {
 		`{"properties":{"a":"2"},"tags":{"f":["Y","X"]}}`: false,
 		`{"properties":1,"tags":{"f":1}}`:                 false,
 	} {
-		r := Request{Subject: "a", Body: schemalog.Body{Text: "text", Metadata: []byte(metadata)}}
+		r := Request{Subject: "a", Text: "text", Metadata: []byte(metadata)}
 		if v, err := s.Lookup(anyText{}, r, false); (v != nil) != want {
 			t.Errorf("Lookup(%s) = %v, %v; want it found: %t", metadata, v, err, want)
 		}

@@ -75,7 +75,7 @@ func Inspect(fsys vfs.FS, path string, o InspectOptions) (*Inspection, error) {
 	if err != nil {
 		return nil, err
 	}
-	in := &inspector{fs: fsys, opts: o, Inspection: Inspection{CleanShutdown: s.Clean}}
+	in := &inspector{fs: fsys, opts: o, CleanShutdown: s.Clean}
 	err = in.inspectFiles(path)
 	for _, f := range append(s.Folders, s.MetadataLog) {
 		switch {

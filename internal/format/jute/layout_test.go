@@ -62,7 +62,7 @@ func TestLayout_Requests(t *testing.T) {
 		{OpSync, &PathOnly{"/a"}, raw(t, "/a")},
 		{
 			OpCreateTTL, &CreateTTLRequest{
-				CreateRequest: CreateRequest{Path: "/a", Data: []byte("d"), ACL: OpenACL(), Flags: FlagPersistentTTL}, TTL: 5,
+				Path: "/a", Data: []byte("d"), ACL: OpenACL(), Flags: FlagPersistentTTL, TTL: 5,
 			},
 			raw(t, "/a", "d", 1, 31, "world", "anyone", 5, int64(5)),
 		},

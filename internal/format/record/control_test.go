@@ -9,7 +9,7 @@ func FuzzControl(f *testing.F) {
 	f.Add((&LeaderChange{Leader: 1, Voters: []ReplicaKey{{ID: 1}}, Grants: []ReplicaKey{{ID: 1}}}).Encode())
 	f.Add((&LeaderChange{Version: 1, Leader: 1, Voters: []ReplicaKey{{ID: 1, Dir: [16]byte{1}}}}).Encode())
 	f.Add(EncodeKRaftVoters([]Voter{{
-		ReplicaKey: ReplicaKey{ID: 3, Dir: [16]byte{9}}, Endpoints: []VoterEndpoint{{"CONTROLLER", "host", 9093}},
+		ID: 3, Dir: [16]byte{9}, Endpoints: []VoterEndpoint{{"CONTROLLER", "host", 9093}},
 		MaxVersion: 1,
 	}}))
 	f.Add(EncodeKRaftVersion(1))

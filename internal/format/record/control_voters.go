@@ -44,7 +44,7 @@ func DecodeKRaftVoters(b []byte) ([]Voter, error) {
 	r.int16()
 	var voters []Voter
 	for range r.arrayLength(27) {
-		v := Voter{ReplicaKey: ReplicaKey{ID: r.int32(), Dir: r.uuid()}}
+		v := Voter{ID: r.int32(), Dir: r.uuid()}
 		for range r.arrayLength(5) {
 			v.Endpoints = append(v.Endpoints, VoterEndpoint{r.string(), r.string(), uint16(r.int16())})
 			r.skipTags()

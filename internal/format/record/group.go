@@ -53,7 +53,7 @@ type GroupKey struct {
 
 // DecodeGroupKey decodes a key of __consumer_offsets. An unknown kind is not an error: check Known.
 func DecodeGroupKey(b []byte) (k GroupKey, err error) {
-	c := coordinatorCoder{coder: coder{b: b, decoding: true}}
+	c := coordinatorCoder{b: b, decoding: true}
 	var kind int16
 	c.int16(&kind)
 	k.Kind = GroupKind(kind)
@@ -89,7 +89,7 @@ func (k *GroupKey) hasName() bool {
 
 // Encode returns the encoding of k.
 func (k *GroupKey) Encode() []byte {
-	c := coordinatorCoder{coder: coder{b: make([]byte, 0, 12+len(k.Group)+len(k.Topic)+len(k.Name))}}
+	c := coordinatorCoder{b: make([]byte, 0, 12+len(k.Group)+len(k.Topic)+len(k.Name))}
 	kind := int16(k.Kind)
 	c.int16(&kind)
 	k.code(&c)
@@ -126,7 +126,7 @@ const NoExpiry = -1
 // DecodeOffsetValue decodes a value of KindOffsetCommit.
 func DecodeOffsetValue(b []byte) (v OffsetValue, err error) {
 	v.LeaderEpoch, v.ExpireTimestamp = -1, NoExpiry
-	c := coordinatorCoder{coder: coder{b: b, decoding: true}}
+	c := coordinatorCoder{b: b, decoding: true}
 	c.int16(&v.Version)
 	if err := c.checkVersion(v.Version, 4, "offset commit"); err != nil {
 		return v, err
@@ -137,7 +137,7 @@ func DecodeOffsetValue(b []byte) (v OffsetValue, err error) {
 
 // Encode returns the encoding of v in v.Version.
 func (v *OffsetValue) Encode() []byte {
-	c := coordinatorCoder{coder: coder{b: make([]byte, 0, 48+len(v.Metadata))}, flexible: v.Version >= 4}
+	c := coordinatorCoder{b: make([]byte, 0, 48+len(v.Metadata)), flexible: v.Version >= 4}
 	c.int16(&v.Version)
 	v.code(&c)
 	return c.b
@@ -186,7 +186,7 @@ type GroupMember struct {
 // DecodeGroupValue decodes a value of KindClassicGroup. Byte slices alias b.
 func DecodeGroupValue(b []byte) (v GroupValue, err error) {
 	v.StateTimestamp = -1
-	c := coordinatorCoder{coder: coder{b: b, decoding: true}}
+	c := coordinatorCoder{b: b, decoding: true}
 	c.int16(&v.Version)
 	if err := c.checkVersion(v.Version, 4, "classic group"); err != nil {
 		return v, err

@@ -205,7 +205,7 @@ func (v *ConsumerRegex) code(c *coordinatorCoder) {
 
 // decodeFlexible decodes a value whose only version is 0, which is flexible.
 func decodeFlexible(b []byte, what string, code func(*coordinatorCoder)) error {
-	c := coordinatorCoder{coder: coder{b: b, decoding: true}}
+	c := coordinatorCoder{b: b, decoding: true}
 	var version int16
 	c.int16(&version)
 	if err := c.checkVersion(version, 0, what); err != nil {
@@ -217,7 +217,7 @@ func decodeFlexible(b []byte, what string, code func(*coordinatorCoder)) error {
 }
 
 func encodeFlexible(size int, code func(*coordinatorCoder)) []byte {
-	c := coordinatorCoder{coder: coder{b: make([]byte, 2, size)}, flexible: true}
+	c := coordinatorCoder{b: make([]byte, 2, size), flexible: true}
 	code(&c)
 	return c.b
 }

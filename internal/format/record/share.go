@@ -25,7 +25,7 @@ type ShareKey struct {
 
 // DecodeShareKey decodes a key of __share_group_state. An unknown kind is not an error: check Known.
 func DecodeShareKey(b []byte) (k ShareKey, err error) {
-	c := coordinatorCoder{coder: coder{b: b, decoding: true}}
+	c := coordinatorCoder{b: b, decoding: true}
 	c.int16((*int16)(&k.Kind))
 	if c.err != nil || !k.Known() {
 		return k, c.err
@@ -39,7 +39,7 @@ func (k *ShareKey) Known() bool { return k.Kind == KindShareSnapshot || k.Kind =
 
 // Encode returns the encoding of k.
 func (k *ShareKey) Encode() []byte {
-	c := coordinatorCoder{coder: coder{b: make([]byte, 0, 24+len(k.Group))}}
+	c := coordinatorCoder{b: make([]byte, 0, 24+len(k.Group))}
 	c.int16((*int16)(&k.Kind))
 	k.code(&c)
 	return c.b

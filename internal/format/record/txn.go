@@ -66,7 +66,7 @@ type TxnValue struct {
 
 // TxnKey encodes the key of a transactional id.
 func TxnKey(id string) []byte {
-	c := coordinatorCoder{coder: coder{b: make([]byte, 0, 4+len(id))}}
+	c := coordinatorCoder{b: make([]byte, 0, 4+len(id))}
 	kind := int16(0)
 	c.int16(&kind)
 	c.string(&id)
@@ -75,7 +75,7 @@ func TxnKey(id string) []byte {
 
 // DecodeTxnKey decodes a key of __transaction_state. An unknown kind is not an error: known is then false.
 func DecodeTxnKey(b []byte) (id string, known bool, err error) {
-	c := coordinatorCoder{coder: coder{b: b, decoding: true}}
+	c := coordinatorCoder{b: b, decoding: true}
 	kind := c.readInt16()
 	if c.err != nil || kind != 0 {
 		return "", false, c.err
@@ -87,7 +87,7 @@ func DecodeTxnKey(b []byte) (id string, known bool, err error) {
 // DecodeTxnValue decodes a value of __transaction_state.
 func DecodeTxnValue(b []byte) (v TxnValue, err error) {
 	v.PreviousID, v.NextID, v.NextEpoch = -1, -1, -1
-	c := coordinatorCoder{coder: coder{b: b, decoding: true}}
+	c := coordinatorCoder{b: b, decoding: true}
 	c.int16(&v.Version)
 	if c.err == nil && (v.Version < 0 || v.Version > 1) {
 		c.fail(fmt.Sprintf("unsupported version %d", v.Version))
@@ -99,7 +99,7 @@ func DecodeTxnValue(b []byte) (v TxnValue, err error) {
 
 // Encode returns the encoding of v in v.Version.
 func (v *TxnValue) Encode() []byte {
-	c := coordinatorCoder{coder: coder{b: make([]byte, 0, 64)}, flexible: v.Version >= 1}
+	c := coordinatorCoder{b: make([]byte, 0, 64), flexible: v.Version >= 1}
 	c.int16(&v.Version)
 	v.code(&c)
 	return c.b

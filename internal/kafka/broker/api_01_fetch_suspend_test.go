@@ -139,8 +139,8 @@ func aclsFor(resources ...acl.ResourceType) *acl.Index {
 	index := new(acl.Index)
 	for _, r := range resources {
 		index.Add(meta.UUID{byte(r)}, acl.Binding{
-			Pattern: acl.Pattern{Resource: r, Type: acl.Literal, Name: acl.Wildcard},
-			Entry:   acl.Entry{Principal: "User:ANONYMOUS", Host: "*", Operation: acl.All, Permission: acl.Allow},
+			Resource: r, Type: acl.Literal, Name: acl.Wildcard,
+			Principal: "User:ANONYMOUS", Host: "*", Operation: acl.All, Permission: acl.Allow,
 		})
 	}
 	return index

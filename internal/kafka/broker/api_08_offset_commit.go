@@ -9,7 +9,6 @@ import (
 	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/group"
-	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/format/tags"
@@ -107,8 +106,8 @@ func (b *Broker) offsetToCommit(
 	lookup serving.TopicLookup, partition int32, offset int64, epoch int32, metadata *string,
 ) group.CommitOffset {
 	o := group.CommitOffset{
-		TopicPartition: ident.TopicPartition{Topic: lookup.Topic.Name, Partition: partition},
-		Offset:         offset, LeaderEpoch: epoch,
+		Topic: lookup.Topic.Name, Partition: partition,
+		Offset: offset, LeaderEpoch: epoch,
 	}
 	if b.cfg.ZooKeeper == nil {
 		o.TopicID = group.UUID(lookup.Topic.ID)

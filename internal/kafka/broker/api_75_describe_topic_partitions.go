@@ -25,7 +25,7 @@ func (b *Broker) serveDescribeTopicPartitions(r *wire.Request, req *kmsg.Describ
 	limit := min(b.cfg.Node.Int(setting.MaxRequestPartitionSizeLimit), int(req.ResponsePartitionLimit))
 	// Leaders and replicas are described as in version 13 of Metadata.
 	pg := &topicPage{
-		metadataView:   metadataView{img: b.Image(), listener: r.Conn.Listener, version: 13},
+		img: b.Image(), listener: r.Conn.Listener, version: 13,
 		client:         b.permissions(r),
 		partitionsLeft: max(limit, 1),
 		resp:           resp,

@@ -9,7 +9,6 @@ import (
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/share"
-	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/nullable"
 	"github.com/kalda/kalda/internal/format/tags"
@@ -68,7 +67,7 @@ func (b *Broker) serveAlterShareGroupOffsets(r *wire.Request, req *kmsg.AlterSha
 			}
 			results = append(results, &out.Partitions[j])
 			in.Offsets = append(in.Offsets, group.ShareStartOffset{
-				TopicPartition: ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}, StartOffset: p.StartOffset,
+				Topic: t.Topic, Partition: p.Partition, StartOffset: p.StartOffset,
 			})
 		}
 	}

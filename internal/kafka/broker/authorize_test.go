@@ -18,8 +18,8 @@ func withACLs(c *Config) {
 	index := new(acl.Index)
 	for i := range 10000 {
 		b := acl.Binding{
-			Pattern: acl.Pattern{Resource: acl.Topic, Type: acl.Literal + acl.PatternType(i%2), Name: fmt.Sprint("t", i)},
-			Entry:   acl.Entry{Principal: fmt.Sprint("User:", i), Host: "*", Operation: acl.All, Permission: acl.Allow},
+			Resource: acl.Topic, Type: acl.Literal + acl.PatternType(i%2), Name: fmt.Sprint("t", i),
+			Principal: fmt.Sprint("User:", i), Host: "*", Operation: acl.All, Permission: acl.Allow,
 		}
 		if i == 0 {
 			b.Name, b.Principal = acl.Wildcard, "User:ANONYMOUS"

@@ -7,7 +7,6 @@ import (
 
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/share"
-	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
@@ -61,7 +60,7 @@ func TestALaggingImageHidesNoOffset(t *testing.T) {
 	committed := make(chan *group.PartitionCodes, 1)
 	submitToGroup(f.Broker, "g", &group.Commit{
 		Group: "g", Generation: -1, Retention: -1, Offsets: []group.CommitOffset{
-			{TopicPartition: ident.TopicPartition{Topic: "new"}, TopicID: topicID("new"), Offset: 7},
+			{Topic: "new", TopicID: topicID("new"), Offset: 7},
 		},
 	}, func(out *group.PartitionCodes) { committed <- out })
 	<-committed

@@ -21,8 +21,8 @@ func TestNodeTrafficNeedsTheHeaderTheListenerAndThePrincipal(t *testing.T) {
 		c.Authorizer = authorizer.New(acl.Policy{}, c.Log)
 		index := new(acl.Index)
 		index.Add([16]byte{1}, acl.Binding{
-			Pattern: acl.Pattern{Resource: acl.Cluster, Type: acl.Literal, Name: acl.ClusterName},
-			Entry:   acl.Entry{Principal: "User:broker", Host: "*", Operation: acl.ClusterAction, Permission: acl.Allow},
+			Resource: acl.Cluster, Type: acl.Literal, Name: acl.ClusterName,
+			Principal: "User:broker", Host: "*", Operation: acl.ClusterAction, Permission: acl.Allow,
 		})
 		c.Authorizer.Update(index)
 	})

@@ -88,7 +88,7 @@ func newFixture(t *testing.T) *fixture {
 
 func (f *fixture) newController() *controller.Controller {
 	c := controller.New(controller.Config{
-		Rules:  meta.Rules{Self: 1, ClusterID: clusterID},
+		Self: 1, ClusterID: clusterID,
 		Broker: true, FastFailover: true, Rand: rand.New(rand.NewPCG(1, 2)),
 		Logger: slog.New(slog.NewTextHandler(&f.logged, nil)),
 	}, func(img *meta.Image, _ *meta.Delta) { f.published = append(f.published, img) })

@@ -15,7 +15,6 @@ import (
 	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/core/txn"
 	"github.com/kalda/kalda/internal/format/batch"
-	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
 )
@@ -62,7 +61,7 @@ func commitManyRequest(id string, first, count int32) *group.Commit {
 	in := &group.Commit{Group: id, Generation: -1, Retention: -1}
 	for n := range count {
 		in.Offsets = append(in.Offsets,
-			group.CommitOffset{TopicPartition: ident.TopicPartition{Topic: "t", Partition: first + n}, Offset: 1})
+			group.CommitOffset{Topic: "t", Partition: first + n, Offset: 1})
 	}
 	return in
 }
@@ -203,10 +202,10 @@ func TestShareStateOfALargeTopicIsDeleted(t *testing.T) {
 			return <-answer
 		}
 		for n := range int32(100) {
-			askShares(&share.Initialize{Key: share.Key{Group: "g", Partition: n}})
+			askShares(&share.Initialize{Group: "g", Partition: n})
 		}
 		code := askShares(&share.DeleteTopics{IsDeleted: func(record.UUID) bool { return true }}).Code
-		if last := askShares(&share.ReadSummary{Key: share.Key{Group: "g", Partition: 99}}); code != kerr.None ||
+		if last := askShares(&share.ReadSummary{Group: "g", Partition: 99}); code != kerr.None ||
 			last.State.StartOffset != -1 {
 			t.Errorf("%v, and the last partition has %+v", code, last)
 		}

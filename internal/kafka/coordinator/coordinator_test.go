@@ -18,7 +18,6 @@ import (
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/format/batch"
-	"github.com/kalda/kalda/internal/format/ident"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
@@ -154,7 +153,7 @@ func ask[T group.Output](t *testing.T, g *Groups, n int32, in group.Input) T {
 
 func commitRequest(id string, offset int64) *group.Commit {
 	return &group.Commit{Group: id, Generation: -1, Retention: -1, Offsets: []group.CommitOffset{
-		{TopicPartition: ident.TopicPartition{Topic: "t"}, Offset: offset, LeaderEpoch: -1},
+		{Topic: "t", Offset: offset, LeaderEpoch: -1},
 	}}
 }
 

@@ -22,7 +22,7 @@ func copyTo(p *Partition, expected tags.MirrorState, records []byte) kerr.Code {
 	var n Notifications
 	defer n.Wake()
 	return p.AppendIf(replica.ConditionalAppend{
-		Condition: tags.Condition{LeaderEpoch: tags.Unchecked}, Expected: tags.MirrorSetting{State: expected}, Records: records,
+		LeaderEpoch: tags.Unchecked, Expected: tags.MirrorSetting{State: expected}, Records: records,
 	}, &n).Code
 }
 

@@ -192,7 +192,7 @@ func (c *cache[K, V]) getOrLoad(r *replica, l *loader[K, V], mayLoad func() bool
 	owner := streamKey{replica: r}
 	state, present := c.get(l.keys[0], nil)
 	if !present && mayLoad() {
-		by := &claim{streamKey: owner, Allowance: tier.Allowance{Share: math.MaxInt64}, lease: new(lease)}
+		by := &claim{streamKey: owner, Share: math.MaxInt64, lease: new(lease)}
 		by.lease.set(time.Now().Add(partition.RemoteReservation))
 		c.start(by, l)
 	} else {

@@ -23,10 +23,8 @@ func (in *Inspection) planInput() startup.Input {
 		Self: meta.NodeID(n.ID), ZooKeeper: n.ZooKeeper, CleanupPolicy: n.CleanupPolicy,
 		AnyDirFailed: len(in.failed) > 0, Accepted: in.accepted,
 		WasOffline: in.wasOffline, Aliases: in.findAliases(),
-		Metadata: startup.Metadata{
-			Image: m.image, End: m.end, IsAuthoritative: m.isAuthoritative, DamageNote: m.likelyCause(),
-			Deleted: m.deleted, WasCompacted: m.compacted, MayBeTiered: map[string]bool{},
-		},
+		Image: m.image, End: m.end, IsAuthoritative: m.isAuthoritative, DamageNote: m.likelyCause(),
+		Deleted: m.deleted, WasCompacted: m.compacted, MayBeTiered: map[string]bool{},
 	}
 	if !n.ControllerOnly {
 		input.LogDirs = n.LogDirs

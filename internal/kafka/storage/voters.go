@@ -43,7 +43,7 @@ func (o *Options) voters() ([]record.Voter, error) {
 
 func (o *Options) voter(id int32, dir record.UUID, host string, port uint16) record.Voter {
 	return record.Voter{
-		ReplicaKey: record.ReplicaKey{ID: id, Dir: dir},
+		ID: id, Dir: dir,
 		Endpoints:  []record.VoterEndpoint{{Name: strings.ToUpper(o.Listener), Host: host, Port: port}},
 		MaxVersion: 1,
 	}

@@ -117,7 +117,7 @@ func TestLedger_MemoryIsBoundedWith100000ClientIDs(t *testing.T) {
 
 func TestReport_KeepsTheLargestFigures(t *testing.T) {
 	r := Report{Clients: make([]Client, MaxRows), Topics: []Topic{{"t", Rates{1, 2, 3}}}}
-	r.Clients = append(r.Clients, Client{Identity: Identity{User: "failing"}, Errors: 1})
+	r.Clients = append(r.Clients, Client{User: "failing", Errors: 1})
 	r.Sort("errors")
 	r.Truncate()
 	both := Merge(r, r)
@@ -172,7 +172,7 @@ func TestClaimsToBeNode(t *testing.T) {
 		{"controller", nil, false},
 		{"kalda-demo", nil, false},
 	} {
-		client := Client{Identity: Identity{ClientID: c.clientID}, Software: c.software}
+		client := Client{ClientID: c.clientID, Software: c.software}
 		if got := client.ClaimsToBeNode(); got != c.want {
 			t.Errorf("ClaimsToBeNode() of %s with %v = %v, want %v", c.clientID, c.software, got, c.want)
 		}

@@ -223,7 +223,7 @@ func (s *survey) describe(g *kafkaquery.Group) health.Group {
 			continue
 		}
 		group.Positions = append(group.Positions, health.Position{
-			PartitionID: health.PartitionID{Topic: o.Topic, Index: o.Partition}, Retention: s.retention[o.Topic],
+			Topic: o.Topic, Index: o.Partition, Retention: s.retention[o.Topic],
 			Committed: o.Committed, Start: s.starts[o.TopicPartition], End: o.End,
 			UnreadBytes: int64(s.density[o.TopicPartition] * float64(o.End-o.Committed)),
 			Assigned:    assigned[o.Topic], MayHaveMarkers: mayHaveMarkers, Age: o.Age, History: o.History,

@@ -6,8 +6,6 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/kalda/kalda/internal/format/ident"
 )
 
 // slowTier answers as a broker does whose read of remote storage is still pending.
@@ -26,7 +24,7 @@ func TestReadAges_SlowRemoteStorageLeavesTheAgeUnknown(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g := &Group{Offsets: []Offset{{TopicPartition: ident.TopicPartition{Topic: "t", Partition: 0}, Next: 5, End: 50, Lag: 45, Age: Unknown}}}
+	g := &Group{Offsets: []Offset{{Topic: "t", Partition: 0, Next: 5, End: 50, Lag: 45, Age: Unknown}}}
 	err = c.ReadAges(t.Context(), []*Group{g})
 	if age := g.Offsets[0].Age; age != Unknown || !errors.Is(err, errNoRecordsSent) {
 		t.Errorf("age %v, error %v", age, err)

@@ -174,7 +174,7 @@ func TestBriefPagesOfManyPartitionsAreNewestFirst(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 2))
 		l := &fakeLogs{batches: map[int32][]batch.View{}}
 		for p := range int32(40) {
-			l.ranges = append(l.ranges, Range{TopicPartition: ident.TopicPartition{Topic: "t", Partition: p}})
+			l.ranges = append(l.ranges, Range{Topic: "t", Partition: p})
 		}
 		for now := range int64(500) {
 			r := &l.ranges[random.IntN(1+random.IntN(len(l.ranges)))] // Low partitions get more records.

@@ -51,7 +51,7 @@ func (s Site) Register(subject string, id int32) {
 	if !topics.Has(schemalog.Topic) {
 		s.cluster.CreateTopic(schemalog.Topic, 1, 1, "cleanup.policy=compact")
 	}
-	schema := schemalog.Schema{Subject: subject, Version: 1, ID: id, Body: schemalog.Body{Text: subject}}
+	schema := schemalog.Schema{Subject: subject, Version: 1, ID: id, Text: subject}
 	record := &kgo.Record{Topic: schemalog.Topic, Key: schema.Record().Key, Value: schema.Record().Value}
 	s.must(nil, s.cluster.Producer().ProduceSync(s.t.Context(), record).FirstErr())
 }

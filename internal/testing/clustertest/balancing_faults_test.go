@@ -26,7 +26,7 @@ import (
 
 func slowDrainOf(id int32) balance.Config {
 	return balance.Config{
-		Goals: balance.Goals{MaxDiskPercent: 100, Remove: []int32{id}}, Rate: 100_000, MovesPerBroker: 1,
+		MaxDiskPercent: 100, Remove: []int32{id}, Rate: 100_000, MovesPerBroker: 1,
 	}
 }
 

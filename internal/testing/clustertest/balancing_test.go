@@ -318,7 +318,7 @@ func TestAnInterruptedRunIsAdoptedAndItsMovesToADeadBrokerAreCancelled(t *testin
 		ctx, interrupt := context.WithTimeout(t.Context(), 5*time.Second)
 		defer interrupt()
 		cfg := balance.Config{
-			Goals: balance.Goals{MaxDiskPercent: 100, Remove: []int32{3}}, Rate: balance.MinRate, MovesPerBroker: 1,
+			MaxDiskPercent: 100, Remove: []int32{3}, Rate: balance.MinRate, MovesPerBroker: 1,
 		}
 		if _, _, err := balancerOver(c.Client()).Run(ctx, cfg); !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatal("the move was not throttled:", err)
@@ -394,7 +394,7 @@ func TestDecommissionNeedsToSeeAllTopics(t *testing.T) {
 		}
 		grant(kadm.NewACLs().Topics("*").Allow("User:alice").AllowHosts("*"))
 		grant(kadm.NewACLs().Topics("hidden").Deny("User:alice").DenyHosts("*"))
-		cfg := balance.Config{Goals: balance.Goals{MaxDiskPercent: 100, Remove: []int32{2}}, MovesPerBroker: 1}
+		cfg := balance.Config{MaxDiskPercent: 100, Remove: []int32{2}, MovesPerBroker: 1}
 		if err := b.Decommission(t.Context(), cfg, false); !strings.Contains(fmt.Sprint(err), "topic hidden") {
 			t.Fatal("with one topic denied:", err)
 		}

@@ -18,7 +18,7 @@ func TestExcuseForCut_NeedsDamageADiskErrorAndAnotherCopy(t *testing.T) {
 	// The node has emptied a segment with the offsets 0 and 2, and a damaged batch between them.
 	change := logChange{
 		node: &clustertest.Node{Host: "node"}, disk: disk, topic: "a",
-		records: []diskRecord{{entry: entry{offset: 0}}, {entry: entry{offset: 2}}},
+		records: []diskRecord{{offset: 0}, {offset: 2}},
 	}
 	for name, tc := range map[string]struct {
 		damagedTopic, failedHost string

@@ -123,7 +123,7 @@ func (k *KRaft) build() {
 	for i := range k.Voters {
 		id := kraft.ID(i + 1)
 		voters = append(voters, kraft.Voter{
-			ReplicaKey: kraft.Key{ID: id}, Endpoints: []kraft.Endpoint{endpoint(id)}, MaxVersion: 1,
+			ID: id, Endpoints: []kraft.Endpoint{endpoint(id)}, MaxVersion: 1,
 		})
 		if k.Dynamic {
 			voters[i].Dir = [16]byte{15: byte(id + 100)}

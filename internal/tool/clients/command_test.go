@@ -30,8 +30,8 @@ func (b fakeBroker) Request(context.Context, kmsg.Request) (kmsg.Response, error
 
 func TestShow_NamesTheBrokersThatCannotAnswer(t *testing.T) {
 	current := fakeBroker{report: &traffic.Report{Clients: []traffic.Client{
-		{Identity: traffic.Identity{User: "quiet"}},
-		{Identity: traffic.Identity{User: "u", ClientID: "a\n\x1b"}, Connections: 1, BytesIn: 1000, ThrottleMs: 1500},
+		{User: "quiet"},
+		{User: "u", ClientID: "a\n\x1b", Connections: 1, BytesIn: 1000, ThrottleMs: 1500},
 	}}}
 	answer := kafkaquery.AskTraffic(t.Context(), map[meta.NodeID]kmsg.Requestor{
 		1: current, 2: current, 3: fakeBroker{}, 4: fakeBroker{code: kerr.ClusterAuthorizationFailed},

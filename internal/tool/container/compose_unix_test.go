@@ -73,7 +73,7 @@ func newCompose(t *testing.T) *compose {
 	key, cert := pem.Decode(store)
 	pems := strings.NewReplacer("<key>", string(pem.EncodeToMemory(key)), "<cert>", string(cert), "<ca>", string(authority),
 		`\n`, "\n")
-	return &compose{image: image{T: t}, ports: map[string]string{}, pems: pems}
+	return &compose{T: t, ports: map[string]string{}, pems: pems}
 }
 
 func (c *compose) expand(line string) string {

@@ -109,7 +109,7 @@ func TestQuorum_OwnEntryAmongTheRecordedVoters(t *testing.T) {
 	for want, controller := range map[string]bool{"different directory id": true, "lacks the controller role": false} {
 		_, x := newClusterExamination(t)
 		x.Findings, x.cfg.Controller = nil, controller
-		x.checkOwnVoter([]record.Voter{{ReplicaKey: record.ReplicaKey{ID: x.cfg.NodeID, Dir: [16]byte{7}}}})
+		x.checkOwnVoter([]record.Voter{{ID: x.cfg.NodeID, Dir: [16]byte{7}}})
 		if len(x.Findings) != 1 || !strings.Contains(x.Findings[0].Problem, want) {
 			t.Errorf("want %q, found %+v", want, x.Findings)
 		}

@@ -21,7 +21,7 @@ func TestSchemas_Takeover(t *testing.T) {
 			}
 		}
 		version := func(n int32, text string) schemalog.Record {
-			return (&schemalog.Schema{Subject: "a", Version: n, ID: n, Body: schemalog.Body{Text: text}}).Record()
+			return (&schemalog.Schema{Subject: "a", Version: n, ID: n, Text: text}).Record()
 		}
 		want := func(exitCode int, part string) {
 			t.Helper()

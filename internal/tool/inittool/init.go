@@ -111,7 +111,7 @@ func (a action) run(env *cli.Env, o *opt.Options) error {
 	if err != nil || days < 1 || days > maxDays {
 		return fmt.Errorf("--days must be a number from 1 to %d", maxDays)
 	}
-	c := &change{env: env, options: o, folder: folder{root: o.Positional[0]}, now: time.Now()}
+	c := &change{env: env, options: o, root: o.Positional[0], now: time.Now()}
 	c.expiry = c.now.Add(time.Duration(days) * day)
 	if a.flag != "nodes" {
 		if err := c.load(); err != nil {

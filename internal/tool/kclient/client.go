@@ -126,7 +126,7 @@ func connectionOptions(env *cli.Env, s *settings) ([]kgo.Opt, error) {
 		return nil, err
 	}
 	if s.retries == nil {
-		s.retries = &retryLog{Retries: cli.Retries{Out: env.Err}}
+		s.retries = &retryLog{Out: env.Err}
 	}
 	security, err := securityOptions(env, s, seeds[0])
 	if err != nil {

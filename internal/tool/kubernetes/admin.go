@@ -79,7 +79,7 @@ func (a *kafkaAdmin) unregister(ctx context.Context, ids []int32) error {
 
 func (a *kafkaAdmin) removal(ids []int32) balance.Config {
 	return balance.Config{
-		Goals:          balance.Goals{MaxDiskPercent: a.maxDiskPercent, Remove: ids},
+		MaxDiskPercent: a.maxDiskPercent, Remove: ids,
 		Rate:           a.rate,
 		MovesPerBroker: balance.DefaultMovesPerBroker,
 		DownTimeout:    balance.DefaultDownTimeout,

@@ -17,7 +17,7 @@ func TestWriteConfigFile_CopiesTheACL(t *testing.T) {
 		t.Fatal(err)
 	}
 	acltest.Grant(t, from)
-	m := &migration{options: options{fs: vfs.OS()}}
+	m := &migration{fs: vfs.OS()}
 	old, converted := &node{config: &config.Server{Path: from}}, &configFile{config: &config.Server{Path: to}}
 	if err := m.writeConfigFile(old, converted); err != nil {
 		t.Fatal(err)

@@ -101,7 +101,7 @@ super.users=User:k
 		if err := os.WriteFile(path, []byte(c.jaas), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		m := &migration{options: options{overrides: c.overrides, jvmFlags: "-Djava.security.auth.login.config=" + path}}
+		m := &migration{overrides: c.overrides, jvmFlags: "-Djava.security.auth.login.config=" + path}
 		m.state.Controllers = []config.Voter{{ID: 1, Host: "k1", Port: 9093}, {ID: 2, Host: "k1", Port: 9095}}
 		for _, text := range []string{broker, broker + "broker.id=2\nlisteners=SASL_PLAINTEXT://k1:9094"} {
 			old, _, err := config.Parse("/server.properties", text, nil)

@@ -106,7 +106,7 @@ func (s *produceStats) printWindow(now time.Time) {
 	fmt.Fprintf(s.out, "%d records sent, %.1f records/sec (%.2f MB/sec), %.1f ms avg latency, %.1f ms max latency.\n", s.window.n, records, mb, s.window.mean(), float64(s.window.max))
 	counts := s.window.counts
 	clear(counts)
-	s.window = periodStats{start: now, latencyHistogram: latencyHistogram{counts: counts}}
+	s.window = periodStats{start: now, counts: counts}
 }
 
 // printTotal prints the summary line for the whole test, or for its steady state.

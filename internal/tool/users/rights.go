@@ -172,9 +172,7 @@ func toUserACLs(acls []rights.ACL) (converted []kafkaquery.UserACL) {
 func ACLsOf(user kafkaquery.User) (acls []rights.ACL) {
 	for _, a := range user.ACLs {
 		acls = append(acls, rights.ACL{
-			Pattern: acl.Pattern{
-				Resource: acl.ResourceType(a.ResourceType), Type: acl.PatternType(a.PatternType), Name: a.Name,
-			},
+			Resource: acl.ResourceType(a.ResourceType), Type: acl.PatternType(a.PatternType), Name: a.Name,
 			Host: a.Host, Operation: acl.Operation(a.Operation), Permission: acl.Permission(a.Permission),
 		})
 	}

@@ -60,7 +60,7 @@ func (r *Repository) PruneWith(ctx context.Context, o PruneOptions) (Pruned, err
 	}
 	c.acceptsPartial = true
 	p := &pruning{
-		PruneOptions: o, Pruned: Pruned{Topics: map[string]bool{}}, catalog: c, listing: c.repo.newPackListing(),
+		PruneOptions: o, Topics: map[string]bool{}, catalog: c, listing: c.repo.newPackListing(),
 		needs: backup.NewNeeds(c.leases, time.Now()), expired: map[backupfile.ID]bool{},
 	}
 	if err := p.chooseBackups(ctx, latest); err != nil {

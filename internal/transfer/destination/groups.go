@@ -94,7 +94,7 @@ func (w *Writer) clamp(ctx context.Context, state tags.MirrorState, offsets []Of
 	jobs := map[string]*groupJob{}
 	for _, o := range offsets {
 		if jobs[o.Group] == nil {
-			jobs[o.Group] = &groupJob{GroupResult: GroupResult{Group: o.Group}}
+			jobs[o.Group] = &groupJob{Group: o.Group}
 		}
 		j, probe := jobs[o.Group], probes[index[o.Target]]
 		if err := probe.requireState(state); err != nil {

@@ -160,7 +160,7 @@ func (s *session) glanceAtSource(ctx context.Context, v *standby) {
 		t.wanted = original.Partitions
 	}
 	for name, original := range originals {
-		t := &topic{Mirror: destination.Mirror{Name: name}, state: StateWaiting}
+		t := &topic{Name: name, state: StateWaiting}
 		if s.Expected != nil && s.Expected(name) {
 			t.wanted = original.Partitions
 		}

@@ -81,7 +81,7 @@ func (r *Recorder) Watch(group, groupType string) {
 	defer r.mu.Unlock()
 	if r.watches[group] == nil {
 		r.makeRoom()
-		r.watches[group] = &watch{History: History{Topics: map[string][]Sample{}}}
+		r.watches[group] = &watch{Topics: map[string][]Sample{}}
 	}
 	w := r.watches[group]
 	w.groupType, w.lookedAt = groupType, time.Now()

@@ -85,7 +85,7 @@ func TestRecorder_KeepsItsPaceWhileTheClusterIsSilent(t *testing.T) {
 }
 
 func TestHistory_TellsUnknownFromNone(t *testing.T) {
-	h := &watch{History: History{Topics: map[string][]Sample{}}}
+	h := &watch{Topics: map[string][]Sample{}}
 	h.add(map[string]Sample{"left": {Records: 5}, "idle": {}})
 	h.add(nil)
 	h.add(map[string]Sample{"new": {Records: 7}})

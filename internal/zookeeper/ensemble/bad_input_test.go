@@ -100,7 +100,7 @@ func TestBadRequests(t *testing.T) {
 	create := func(path string, flags int32) []byte {
 		return (&jute.CreateRequest{Path: path, ACL: jute.OpenACL(), Flags: flags}).Append(nil)
 	}
-	ttl := (&jute.CreateTTLRequest{CreateRequest: jute.CreateRequest{Path: "/t", ACL: jute.OpenACL(), Flags: 5}, TTL: 1}).Append(nil)
+	ttl := (&jute.CreateTTLRequest{Path: "/t", ACL: jute.OpenACL(), Flags: 5, TTL: 1}).Append(nil)
 	auth := func(scheme string) []byte {
 		return (&jute.AuthPacket{Scheme: scheme, Auth: []byte("nobody")}).Append(nil)
 	}

@@ -64,7 +64,7 @@ func (p *Peers) Dial(leader int64) *Link {
 		nc, err := p.dial(l.ctx, p.server(leader).QuorumAddrs(), nil)
 		if err == nil {
 			defer l.start(nc)()
-			source := &progressReader{r: nc, progress: progress{link: l}}
+			source := &progressReader{r: nc, link: l}
 			// A synchronization can bring a transaction that is larger than this server's queue limit.
 			limit := p.cfg.MaxQueued + p.cfg.MaxRequest
 			r := &jute.PacketReader{R: bufio.NewReaderSize(source, readBufferSize), Limit: limit}

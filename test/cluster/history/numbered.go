@@ -21,7 +21,7 @@ func CheckNumbered(acknowledged, final []Record) Anomalies {
 	}
 	var events []Event
 	for _, number := range slices.Sorted(maps.Keys(sent)) {
-		events = append(events, Event{Worker: "the producer", Op: "send", Record: Record{Value: sent[number]}})
+		events = append(events, Event{Worker: "the producer", Op: "send", Value: sent[number]})
 	}
 	for _, r := range acknowledged {
 		events = append(events, Event{Worker: "the producer", Op: "ack", Record: r})

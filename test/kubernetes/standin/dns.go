@@ -45,7 +45,7 @@ func serveDNS(lookUp func(name string) []string, cacheTime time.Duration) error 
 func answer(query *dnsmessage.Message, addresses []string) *dnsmessage.Message {
 	question := query.Questions[0]
 	reply := &dnsmessage.Message{
-		Header:    dnsmessage.Header{ID: query.ID, Response: true, Authoritative: true, RecursionAvailable: true},
+		ID: query.ID, Response: true, Authoritative: true, RecursionAvailable: true,
 		Questions: query.Questions,
 	}
 	if len(addresses) == 0 {

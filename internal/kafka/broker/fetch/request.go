@@ -167,8 +167,8 @@ func (q *fetch) storeInSession(s *replica.Session) {
 	for i := range q.partitions {
 		f := &q.partitions[i]
 		entry := s.Put(replica.SessionPartition{
-			PartitionKey: replica.PartitionKey{Topic: f.topic, ID: f.id, Partition: f.index},
-			FetchOffset:  f.offset, LogStart: f.logStart, NoSpace: f.followerDiskFull,
+			Topic: f.topic, ID: f.id, Partition: f.index,
+			FetchOffset: f.offset, LogStart: f.logStart, NoSpace: f.followerDiskFull,
 			ExpiredLocally: f.expiredLocally, Continue: f.continues,
 			MaxBytes: f.maxBytes, LeaderEpoch: f.leaderEpoch, LastFetchedEpoch: f.lastEpoch,
 		})

@@ -23,7 +23,7 @@ type conditionalDecoder struct {
 
 // decodeConditional returns a request whose records and tagged fields point into body.
 func decodeConditional(body []byte) (*kmsg.ProduceRequest, error) {
-	d := conditionalDecoder{Reader: wirecodec.Reader{Rest: body, Flexible: true}}
+	d := conditionalDecoder{Rest: body, Flexible: true}
 	d.StringBytes() // the transactional id
 	req := &kmsg.ProduceRequest{Acks: d.Int16(), TimeoutMillis: d.Int32()}
 	req.Topics = make([]kmsg.ProduceRequestTopic, d.admit(d.ArrayLen(1)))

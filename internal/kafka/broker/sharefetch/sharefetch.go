@@ -488,7 +488,7 @@ func (p *shareFetchPartition) scanBatches(
 	// starts at or before the current batch.
 	abortedUntil := map[int64]batch.Offset{}
 	err = p.slice.VisitHeaders(func(v batch.View, end int) bool {
-		b := share.Batch{Range: share.Range{First: int64(v.BaseOffset()), Last: int64(v.LastOffset())}}
+		b := share.Batch{First: int64(v.BaseOffset()), Last: int64(v.LastOffset())}
 		b.HiddenFromConsumers = v.Control() || v.Count() == 0
 		for ; len(aborted) > 0 && aborted[0].First <= v.BaseOffset(); aborted = aborted[1:] {
 			abortedUntil[aborted[0].ProducerID] = aborted[0].Last

@@ -12,7 +12,6 @@ import (
 	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
-	"github.com/kalda/kalda/internal/kafka/coordinator/interbroker"
 )
 
 func TestAReadWaitsForAWriteThatIsBeingRetried(t *testing.T) {
@@ -26,7 +25,7 @@ func TestAReadWaitsForAWriteThatIsBeingRetried(t *testing.T) {
 		}
 		loaded, served := time.Now().Add(time.Second), make(chan string, 3)
 		p := NewPersister(PersisterConfig{
-			Config:       interbroker.Config{Image: func() *meta.Image { return img }, Log: slog.New(slog.DiscardHandler)},
+			Image: func() *meta.Image { return img }, Log: slog.New(slog.DiscardHandler),
 			RetryTimeout: time.Minute,
 			SubmitLocal: func(key *share.Key, in share.Input, done func(*share.Answer)) {
 				if time.Now().Before(loaded) {

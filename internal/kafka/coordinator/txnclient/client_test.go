@@ -14,7 +14,6 @@ import (
 	"github.com/kalda/kalda/internal/core/txn"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
-	"github.com/kalda/kalda/internal/kafka/coordinator/interbroker"
 )
 
 func TestVerificationsShareARequest(t *testing.T) {
@@ -57,7 +56,7 @@ func TestMarkersWaitForTheImageThatElectedTheCoordinator(t *testing.T) {
 		}
 		events := make(chan string, 4)
 		c := New(Config{
-			Config: interbroker.Config{Image: image.Load, Log: slog.New(slog.DiscardHandler)},
+			Image: image.Load, Log: slog.New(slog.DiscardHandler),
 			WriteLocal: func(_ *Marker, topic string, _ int32, done func(kerr.Code)) {
 				events <- topic
 				done(kerr.None)
@@ -119,7 +118,7 @@ func TestAFailedMarkerIsRetriedWhileAnotherWaits(t *testing.T) {
 		}
 		var attempts, finished atomic.Int32
 		c := New(Config{
-			Config: interbroker.Config{Image: func() *meta.Image { return img }, Log: slog.New(slog.DiscardHandler)},
+			Image: func() *meta.Image { return img }, Log: slog.New(slog.DiscardHandler),
 			WriteLocal: func(_ *Marker, topic string, _ int32, done func(kerr.Code)) {
 				switch {
 				case topic == "waits":

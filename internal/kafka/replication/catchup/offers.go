@@ -34,7 +34,7 @@ func (s sources) ask(
 		if start, err := s.remoteEnd(ctx, id, p, epoch); err != nil {
 			return answer{}, fmt.Errorf("replica %d: %w", id, err)
 		} else if start > local.LogEnd {
-			return answer{Offer: replica.Offer{Kind: replica.OfferRemote, First: start}}, nil
+			return answer{Kind: replica.OfferRemote, First: start}, nil
 		}
 	}
 	req := peerlog.NewFetchRequest(p, epoch, local.LogEnd)
@@ -44,7 +44,7 @@ func (s sources) ask(
 		part, err := s.Fetch(ctx, id, req)
 		switch {
 		case errors.Is(err, kerr.OffsetOutOfRange):
-			return answer{Offer: replica.Offer{Kind: replica.OfferOutOfRange}}, nil
+			return answer{Kind: replica.OfferOutOfRange}, nil
 		case err != nil && as == peerlog.DebugReplica:
 			return answer{}, fmt.Errorf("replica %d: %w", id, err)
 		case err != nil:
@@ -57,7 +57,7 @@ func (s sources) ask(
 	if err := s.checkEnd(ctx, id, p, epoch, local.LogEnd); err != nil {
 		return answer{}, fmt.Errorf("replica %d: %w", id, err)
 	}
-	return answer{Offer: replica.Offer{Kind: replica.OfferNothing}}, nil
+	return answer{Kind: replica.OfferNothing}, nil
 }
 
 // remoteEnd returns the local start of a replica whose log begins in remote storage, and otherwise -1.
@@ -98,16 +98,15 @@ func divergedAnswer(
 	if err != nil {
 		return answer{}, err
 	}
-	return answer{diverging: theirs, Offer: replica.Offer{
+	return answer{diverging: theirs,
 		Kind: replica.OfferDiverged, HighWatermark: batch.Offset(part.HighWatermark),
-		Fork: replica.PlanTruncation(theirs, replica.EpochEnd{Epoch: epoch, End: epochEnd}, end),
-	}}, nil
+		Fork: replica.PlanTruncation(theirs, replica.EpochEnd{Epoch: epoch, End: epochEnd}, end)}, nil
 }
 
 // recordsAnswer describes the leading batches of a response that are intact and of one leader epoch.
 func recordsAnswer(part *kmsg.FetchResponseTopicPartition, end batch.Offset) (answer, error) {
-	a := answer{logStart: batch.Offset(part.LogStartOffset)}
-	a.HighWatermark = batch.Offset(part.HighWatermark)
+	a := answer{logStart: batch.Offset(part.LogStartOffset),
+		HighWatermark: batch.Offset(part.HighWatermark)}
 	size, sameEpoch := 0, true
 	for size < len(part.RecordBatches) {
 		entry, _, err := batch.NextEntry(part.RecordBatches[size:])

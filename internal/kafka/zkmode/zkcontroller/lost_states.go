@@ -54,7 +54,7 @@ func (l *leader) restoreUnknownStates(ctx context.Context, t *topicZnode, absent
 		for _, index := range lost {
 			l.skip(znode.PartitionStatePath(t.name, index), err)
 			t.states[index] = zkmeta.State{
-				PartitionState: znode.PartitionState{Leader: meta.NoNode}, Version: meta.UnreadableState,
+				Leader: meta.NoNode, Version: meta.UnreadableState,
 			}
 		}
 		return nil

@@ -129,7 +129,7 @@ func (c *client) handshake(conn *connection) error {
 		return errExpired
 	case s == nil:
 		c.session = &session{
-			client: c.name, id: reply.SessionID, password: reply.Password, contact: contact{heard: conn.dialedAt},
+			client: c.name, id: reply.SessionID, password: reply.Password, heard: conn.dialedAt,
 			timeout: time.Duration(reply.Timeout) * time.Millisecond,
 			watches: map[watch]jute.Zxid{}, versions: map[string]int32{},
 		}

@@ -94,7 +94,7 @@ func (h *recipeHistory) mayBePurged(it *item) bool {
 }
 
 func (h *recipeHistory) beginPut(client string) *item {
-	it := &item{write: write{call: h.begin(client), name: fmt.Sprint("item-", len(h.items))}}
+	it := &item{call: h.begin(client), name: fmt.Sprint("item-", len(h.items))}
 	h.items[it.name] = it
 	return it
 }

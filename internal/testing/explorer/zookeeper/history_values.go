@@ -75,7 +75,7 @@ func (h *recipeHistory) beginAdd(client string) *addition {
 	if n == maxAdditions {
 		return nil
 	}
-	a := &addition{write: write{call: h.begin(client), name: fmt.Sprint("addition ", n)}, delta: 1 << n}
+	a := &addition{call: h.begin(client), name: fmt.Sprint("addition ", n), delta: 1 << n}
 	h.additions = append(h.additions, a)
 	return a
 }

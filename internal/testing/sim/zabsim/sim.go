@@ -58,7 +58,7 @@ type event struct {
 func Run(o Options) (Counts, error) {
 	w := &world{
 		Options: o, rng: rand.New(rand.NewPCG(o.Seed, 2)), counts: Counts{}, faulty: true,
-		memberships: map[string][]zab.Member{}, checker: checker{only: o.Canary, leaders: map[int64]int64{}},
+		memberships: map[string][]zab.Member{}, only: o.Canary, leaders: map[int64]int64{},
 	}
 	w.createServers()
 	w.repeat(300*time.Millisecond, w.write)
