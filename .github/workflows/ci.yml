@@ -27,6 +27,7 @@ jobs:
         with:
           go-version: "1.27"
           cache-dependency-path: "**/go.sum"
+      - uses: ./.github/actions/toolchains
       - run: make build
       - run: make check
 
@@ -43,9 +44,7 @@ jobs:
         with:
           go-version: "1.27"
           cache: false # Root has a Go cache of its own.
-      - uses: mamba-org/setup-micromamba@v2
-        with:
-          init-shell: none
+      - uses: ./.github/actions/toolchains
       # The script installs packages, and its suites create network namespaces. sudo would drop Go from PATH.
       # The suite kubernetes starts an engine that needs version 1 of cgroups, which this runner lacks.
       - run: sudo env "PATH=$PATH" .ci/run -skip kubernetes
@@ -62,9 +61,7 @@ jobs:
         with:
           go-version: "1.27"
           cache: false # Root has a Go cache of its own.
-      - uses: mamba-org/setup-micromamba@v2
-        with:
-          init-shell: none
+      - uses: ./.github/actions/toolchains
       - run: sudo env "PATH=$PATH" test/run -docker unix:///var/run/docker.sock containers
 
   race:
@@ -143,6 +140,7 @@ jobs:
         with:
           go-version: "1.27"
           cache-dependency-path: "**/go.sum"
+      - uses: ./.github/actions/toolchains
       - run: sudo apt-get update -q && sudo apt-get install -qy --no-install-recommends qemu-user-static
       - run: test/run -short arm64
 
@@ -158,6 +156,7 @@ jobs:
         with:
           go-version: "1.27"
           cache: false # Root has a Go cache of its own.
+      - uses: ./.github/actions/toolchains
       - run: sudo apt-get update -q && sudo apt-get install -qy --no-install-recommends rpm
       - run: sudo env "PATH=$PATH" test/run packages
 
@@ -174,6 +173,7 @@ jobs:
         with:
           go-version: "1.27"
           cache: false # Root has a Go cache of its own.
+      - uses: ./.github/actions/toolchains
       - run: sudo apt-get update -q && sudo apt-get install -qy --no-install-recommends nftables
       - run: sudo env "PATH=$PATH" test/run rollback previous-manual
 

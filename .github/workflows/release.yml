@@ -58,9 +58,7 @@ jobs:
         with:
           go-version: "1.27"
           cache: false # Root has a Go cache of its own.
-      - uses: mamba-org/setup-micromamba@v2
-        with:
-          init-shell: none
+      - uses: ./.github/actions/toolchains
       - run: sudo env "PATH=$PATH" .ci/install all
       # This runner lacks version 1 of cgroups. So the suite containers uses its engine, and kubernetes cannot run.
       - run: sudo env "PATH=$PATH" test/run -jobs 5 -docker unix:///var/run/docker.sock -skip kubernetes all
