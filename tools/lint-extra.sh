@@ -30,12 +30,12 @@ fi
 
 if have "the Java sources are" git javac mvn; then
   classes=$scratch/classes
-  lint_java() { checked | xargs javac -proc:none -Xlint:all,-path,-classfile -Werror -cp "$classes:$1" -d "$classes"; }
+  lint_java() { checked | xargs javac --release 25 -proc:none -Xlint:all,-path,-classfile -Werror -cp "$classes:$1" -d "$classes"; }
   kafka=$(test/run -jars kafka-4.4)
   streams=$(test/run -jars streams)
   curator=$(test/run -jars curator) # with ZooKeeper's client
   curator_tests=$(test/run -jars curator-tests)
-  javac -proc:none -cp "$kafka/*" -d "$classes" test/clients/java/Checks.java # unlinted, but others use it
+  javac --release 25 -proc:none -cp "$kafka/*" -d "$classes" test/clients/java/Checks.java # unlinted, but others use it
   git ls-files '*.java' ':!test/curator/*' ':!test/clients/flink/*' ':!test/clients/spring/*' ':!test/containers/*' ':!test/avro/*' \
     ':!test/security/strimzi/*' ':!test/schemaformats/*' | lint_java "$kafka/*:$streams/*:$curator/*"
   git ls-files 'test/curator/*.java' | lint_java "$curator_tests/*"

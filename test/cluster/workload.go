@@ -53,7 +53,7 @@ func BuildClients(e *suite.Env) error {
 		return err
 	}
 	return errors.Join(BuildRdkafka(e), e.Run(e.Path("clients/java"), nil,
-		"javac", "-J-XX:TieredStopAtLevel=1", "-d", e.Work+"/workload", "-cp", libs+"/*", "Workload.java"))
+		launch.Javac(libs, e.Work+"/workload", "Workload.java")...))
 }
 
 // BuildRdkafka builds the librdkafka client as the file rdkafka-client in the test's folder.

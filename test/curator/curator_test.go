@@ -43,8 +43,7 @@ func TestCurator(t *testing.T) {
 	if *suite.Node == launch.Apache {
 		sources = []string{"java/RunTests.java"}
 	}
-	javac := []string{"javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-cp", libs + "/*", "-d", classes}
-	suite.Must(t, e.Run("", nil, append(javac, sources...)...))
+	suite.Must(t, e.Run("", nil, launch.Javac(libs, classes, sources...)...))
 	var mu sync.Mutex
 	counts := map[string]int{}
 	t.Cleanup(func() {

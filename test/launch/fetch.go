@@ -56,6 +56,10 @@ func (e *Env) Fetch(name, listFile string, download func(dir string) error) (str
 	return "", err
 }
 
+// copyDependencies is the Maven goal that downloads the jars. It names its version, which would otherwise
+// depend on the installed Maven.
+const copyDependencies = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies"
+
 // Jars returns the folder of the jars that jars/NAME.xml lists.
 func (e *Env) Jars(name string) (string, error) {
 	pom := e.Path("launch/jars/" + name + ".xml")
@@ -67,9 +71,16 @@ func (e *Env) Jars(name string) (string, error) {
 		}
 		defer lock.Close()
 		return errors.Join(syscall.Flock(int(lock.Fd()), syscall.LOCK_EX), e.Run(dir, nil,
-			"mvn", "-q", "-B", "-f", pom, "dependency:copy-dependencies", "-DoutputDirectory="+dir+"/libs"))
+			"mvn", "-q", "-B", "-f", pom, copyDependencies, "-DoutputDirectory="+dir+"/libs"))
 	})
 	return filepath.Join(dir, "libs"), err
+}
+
+// Javac returns the command that compiles sources with the jars in the folder libs into the folder
+// classes. It needs Java 25 or later.
+func Javac(libs, classes string, sources ...string) []string {
+	command := []string{"javac", "-J-XX:TieredStopAtLevel=1", "--release", "25", "-proc:none", "-cp", libs + "/*", "-d", classes}
+	return append(command, sources...)
 }
 
 // ApacheScript returns the script that runs Apache's servers and tools, and Java programs, with the jars in

@@ -185,8 +185,7 @@ func (e *Env) CompileJava(jars string, sources ...string) ([]string, error) {
 		return nil, err
 	}
 	classes := filepath.Join(e.Work, "classes-"+jars)
-	args := []string{"javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-d", classes, "-cp", libs + "/*"}
-	err = e.Run(e.Path("clients"), nil, append(args, sources...)...)
+	err = e.Run(e.Path("clients"), nil, launch.Javac(libs, classes, sources...)...)
 	return []string{"LIBS=" + libs, "CLASSES=" + classes}, err
 }
 
