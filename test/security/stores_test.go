@@ -31,7 +31,7 @@ type storeCase struct {
 	settings string   // replace those of the default side
 	peer     string   // the same for the peer
 	refused  string   // the roles in which Apache refuses: "server", "client" or both
-	// Where Kalda differs on purpose: its error, if it is stricter; or that it can use a store that Java cannot.
+	// Where Kalda differs on purpose: its error, if it is stricter; or that it accepts what Java refuses.
 	stricter string
 	lenient  bool
 }
@@ -251,7 +251,8 @@ func chainCases() []storeCase {
 		{name: "negative serial", peer: keysOf("negative")},
 		{name: "SHA-1", peer: keysOf("sha1"), stricter: "insecure algorithm"},
 		{name: "partial wildcard", peer: keysOf("partial-wildcard")},
-		{name: "two wildcards", peer: keysOf("two-wildcards")},
+		// Kalda follows Java 17. Java 25 allows a wildcard only in the first label.
+		{name: "two wildcards", peer: keysOf("two-wildcards"), refused: "client", lenient: true},
 		{name: "short wildcards", peer: keysOf("short-wildcard"), refused: "client"},
 		{name: "common name", peer: keysOf("common-name")},
 		{name: "only AES-256", settings: suites + "TLS_AES_256_GCM_SHA384"},
