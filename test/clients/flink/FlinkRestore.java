@@ -105,6 +105,9 @@ public final class FlinkRestore extends Checks {
                 "rest.address", "127.0.0.1",
                 "rest.bind-address", "127.0.0.1",
                 "jobmanager.bind-host", "127.0.0.1"));
+        // Only the test may take checkpoints. By default, Flink takes one as soon as a job runs, and its sources wait for it.
+        configuration.setString("execution.checkpointing.min-pause", "10000 d");
+        configuration.setString("pipeline.sources.pause-until-first-checkpoint", "false");
         flink = new MiniCluster(new MiniClusterConfiguration.Builder()
                 .setConfiguration(configuration)
                 .setCommonBindAddress("127.0.0.1")
