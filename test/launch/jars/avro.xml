@@ -4,6 +4,7 @@
   <artifactId>avro</artifactId>
   <version>1</version>
   <dependencies>
+    <!-- The release that Kalda's parser follows. 1.12.2 refuses {"type": "NAME"} for a named type, which Kalda accepts. -->
     <dependency>
       <groupId>org.apache.avro</groupId>
       <artifactId>avro</artifactId>

@@ -4,6 +4,7 @@
   <artifactId>logback</artifactId>
   <version>1</version>
   <dependencies>
+    <!-- The release in the download of ZooKeeper 3.9.5, whose start scripts the tests run. -->
     <dependency>
       <groupId>ch.qos.logback</groupId>
       <artifactId>logback-classic</artifactId>

@@ -7,12 +7,12 @@
     <dependency>
       <groupId>com.squareup.wire</groupId>
       <artifactId>wire-schema-jvm</artifactId>
-      <version>5.3.0</version>
+      <version>7.2.2</version>
     </dependency>
     <dependency>
       <groupId>com.github.erosb</groupId>
       <artifactId>everit-json-schema</artifactId>
-      <version>1.14.6</version>
+      <version>1.14.8</version>
     </dependency>
   </dependencies>
 </project>

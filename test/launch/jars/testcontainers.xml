@@ -6,13 +6,13 @@
   <dependencies>
     <dependency>
       <groupId>org.testcontainers</groupId>
-      <artifactId>kafka</artifactId>
-      <version>1.21.4</version>
+      <artifactId>testcontainers-kafka</artifactId>
+      <version>2.0.5</version>
     </dependency>
     <dependency>
       <groupId>org.apache.kafka</groupId>
       <artifactId>kafka-clients</artifactId>
-      <version>3.9.2</version>
+      <version>4.4.0</version>
     </dependency>
   </dependencies>
 </project>
