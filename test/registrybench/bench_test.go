@@ -79,8 +79,10 @@ func BenchmarkRegistry(b *testing.B) {
 	suite.Must(b, err)
 	var records []*kgo.Record
 	for i := range int32(versions) {
-		v := schemalog.Schema{Subject: fmt.Sprintf("topic-%d-value", i%10_000), Version: 1 + i/10_000, ID: i + 1,
-			Text: text(i)}
+		v := schemalog.Schema{
+			Subject: fmt.Sprintf("topic-%d-value", i%10_000), Version: 1 + i/10_000, ID: i + 1,
+			Text: text(i),
+		}
 		r := v.Record()
 		records = append(records, &kgo.Record{Topic: schemalog.Topic, Key: r.Key, Value: r.Value})
 	}

@@ -52,7 +52,8 @@ func TestStreamsCommitsUnderRandomEvents(t *testing.T) {
 		code := func(o ownership) kerr.Code {
 			return a.core.checkTxnCommit(a.core.group("g"), &TxnCommit{
 				Group: "g", Member: o.member, Generation: o.epoch, SupportsMemberEpochs: true,
-				Offsets: []CommitOffset{{Topic: "in", Partition: o.partition}}})
+				Offsets: []CommitOffset{{Topic: "in", Partition: o.partition}},
+			})
 		}
 		for step := range 200 {
 			a.randomStep(r, threads[r.IntN(len(threads))])

@@ -24,8 +24,10 @@ const userPrefix = "User:"
 
 // Binding returns the ACL as a binding for the user with this name.
 func (a ACL) Binding(user string) acl.Binding {
-	return acl.Binding{Pattern: a.Pattern,
-		Principal: userPrefix + user, Host: a.Host, Operation: a.Operation, Permission: a.Permission}
+	return acl.Binding{
+		Pattern:   a.Pattern,
+		Principal: userPrefix + user, Host: a.Host, Operation: a.Operation, Permission: a.Permission,
+	}
 }
 
 // FromBinding splits a binding into its user's name and the rest. isUser is false for other types of

@@ -30,7 +30,8 @@ func newView() *View {
 
 func state(leader meta.NodeID, leaderEpoch, partitionEpoch int32, isr ...meta.NodeID) Partition {
 	return Partition{
-		Replicas: []meta.NodeID{1, 2}, ISR: isr, Leader: leader, LeaderEpoch: leaderEpoch, PartitionEpoch: partitionEpoch}
+		Replicas: []meta.NodeID{1, 2}, ISR: isr, Leader: leader, LeaderEpoch: leaderEpoch, PartitionEpoch: partitionEpoch,
+	}
 }
 
 func update(v *View, id meta.UUID, p Partition) kerr.Code {

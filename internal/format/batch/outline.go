@@ -35,8 +35,10 @@ func (v View) Keys(d *Decompressor) (KeyReader, error) {
 	if !errors.Is(err, ErrTooBig) {
 		return KeyReader{Reader: r, batch: v}, err
 	}
-	k := KeyReader{batch: v, limit: cmp.Or(d, &defaultDecompressor).limit(), isOutline: true,
-		remaining: v.Count()}
+	k := KeyReader{
+		batch: v, limit: cmp.Or(d, &defaultDecompressor).limit(), isOutline: true,
+		remaining: v.Count(),
+	}
 	var head []byte
 	err = k.stream(func(rec *streamedRecord) error {
 		head = rec.appendHead(head[:0], rec.timestampDelta, min(rec.valueSize, 0))

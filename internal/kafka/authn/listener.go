@@ -40,10 +40,12 @@ func (n *Node) server(
 	if err := s.CheckListenerSecurity(); err != nil {
 		return nil, err
 	}
-	server := &serverSecurity{strimzi: map[string]*strimzi.Server{},
+	server := &serverSecurity{
+		strimzi:            map[string]*strimzi.Server{},
 		MaxFrameBeforeAuth: int32(s.Int(setting.SASLServerMaxReceiveSize)), Metrics: &l.metrics,
 		AuthTimeout:  s.Duration(setting.KaldaAuthenticationTimeoutMs),
-		FailureDelay: s.Duration(setting.ConnectionFailedAuthenticationDelayMs)}
+		FailureDelay: s.Duration(setting.ConnectionFailedAuthenticationDelayMs),
+	}
 	if p != nil {
 		if err := server.addTLS(s, p); err != nil {
 			return nil, err

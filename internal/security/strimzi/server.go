@@ -31,8 +31,10 @@ func NewServer(ctx context.Context, o *Options) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{options: o,
-		Issuer: o.text("oauth.valid.issuer.uri"), ClockSkew: notBeforeLeeway, Identify: rules.identify}
+	s := &Server{
+		options: o,
+		Issuer:  o.text("oauth.valid.issuer.uri"), ClockSkew: notBeforeLeeway, Identify: rules.identify,
+	}
 	if o.introspects() {
 		parameter := cmp.Or(trim(o.text("oauth.introspection.token.param.name")), "token")
 		s.Introspection = &oauth.Introspection{Parameter: parameter}

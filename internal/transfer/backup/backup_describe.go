@@ -212,8 +212,10 @@ func (b *backupRun) addTopic(t mirror.Topic, settings mirror.Settings) (copies [
 	}
 	delete(entry.Overrides, tags.MirrorKey)
 	for i := range entry.Partitions {
-		p := &partitionCopy{entry: &entry.Partitions[i],
-			Partition: ident.TopicPartition{Topic: t.Name, Partition: int32(i)}, TopicID: t.ID, Settings: settings}
+		p := &partitionCopy{
+			entry:     &entry.Partitions[i],
+			Partition: ident.TopicPartition{Topic: t.Name, Partition: int32(i)}, TopicID: t.ID, Settings: settings,
+		}
 		if old == nil || i >= len(old.Partitions) || !p.resume(old.Partitions[i]) {
 			if predecessor != nil && i < len(predecessor.Partitions) {
 				p.entry.Generation = predecessor.Partitions[i].Generation

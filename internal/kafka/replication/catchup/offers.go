@@ -98,15 +98,19 @@ func divergedAnswer(
 	if err != nil {
 		return answer{}, err
 	}
-	return answer{diverging: theirs,
-		Kind: replica.OfferDiverged, HighWatermark: batch.Offset(part.HighWatermark),
-		Fork: replica.PlanTruncation(theirs, replica.EpochEnd{Epoch: epoch, End: epochEnd}, end)}, nil
+	return answer{
+		diverging: theirs,
+		Kind:      replica.OfferDiverged, HighWatermark: batch.Offset(part.HighWatermark),
+		Fork: replica.PlanTruncation(theirs, replica.EpochEnd{Epoch: epoch, End: epochEnd}, end),
+	}, nil
 }
 
 // recordsAnswer describes the leading batches of a response that are intact and of one leader epoch.
 func recordsAnswer(part *kmsg.FetchResponseTopicPartition, end batch.Offset) (answer, error) {
-	a := answer{logStart: batch.Offset(part.LogStartOffset),
-		HighWatermark: batch.Offset(part.HighWatermark)}
+	a := answer{
+		logStart:      batch.Offset(part.LogStartOffset),
+		HighWatermark: batch.Offset(part.HighWatermark),
+	}
 	size, sameEpoch := 0, true
 	for size < len(part.RecordBatches) {
 		entry, _, err := batch.NextEntry(part.RecordBatches[size:])

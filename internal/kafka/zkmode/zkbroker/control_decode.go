@@ -19,13 +19,15 @@ func leaderAndISRTopics(
 		partitions := make([]zkview.Partition, len(t.PartitionStates))
 		for i := range t.PartitionStates {
 			p := &t.PartitionStates[i]
-			partitions[i] = zkview.Partition{Number: p.Partition,
+			partitions[i] = zkview.Partition{
+				Number:   p.Partition,
 				Replicas: meta.ConvertIDs[meta.NodeID](p.Replicas),
 				Adding:   meta.ConvertIDs[meta.NodeID](p.AddingReplicas),
 				Removing: meta.ConvertIDs[meta.NodeID](p.RemovingReplicas),
 				ISR:      meta.ConvertIDs[meta.NodeID](p.ISR),
 				Leader:   meta.NodeID(p.Leader), LeaderEpoch: p.LeaderEpoch,
-				PartitionEpoch: p.ZKVersion, Recovering: p.LeaderRecoveryState == 1}
+				PartitionEpoch: p.ZKVersion, Recovering: p.LeaderRecoveryState == 1,
+			}
 			if p.IsNew {
 				isNew[ident.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = true
 			}
