@@ -122,6 +122,8 @@ func (z zooKeeper) runGo() {
 
 // gozkSource returns a copy of the released module, in which the parser of srvr also accepts the versions and
 // dates of current releases. Its tests' sessions last minutes, so that they survive a busy machine.
+// One test stops a server and sends a request at once, which fails if the client has not yet noticed the
+// stop. In the copy, it first gives the client ten seconds for that.
 func gozkSource(e *suite.Env) (string, error) {
 	cmd := exec.CommandContext(e.Ctx, "go", "mod", "download", "-json", gozkModule)
 	cmd.Dir = e.Work
@@ -139,5 +141,7 @@ func gozkSource(e *suite.Env) (string, error) {
 	}
 	return to, e.Run(to, nil, "sed", "-i", "-e", `s#A-Za-z0-9\\.\\-]+), built on (\\d\\d/\\d\\d/\\d\\d\\d\\d #^,]+), built on ([-/0-9]+ #`,
 		"-e", `s#buildTime, err := time.Parse.*#buildTime, err := time.Now(), error(nil)#`,
-		"-e", `s#ConnectAllTimeout(time.Second \* 15)#ConnectAllTimeout(20 * time.Minute)#`, "flw.go", "server_help_test.go")
+		"-e", `s#ConnectAllTimeout(time.Second \* 15)#ConnectAllTimeout(20 * time.Minute)#`,
+		"-e", `s#// Continue with the basic TestCreate tests.#for i := 0; i < 1000 \&\& zk.Server() == currentServer; i++ { time.Sleep(10 * time.Millisecond) }#`,
+		"flw.go", "server_help_test.go", "dnshostprovider_test.go")
 }
