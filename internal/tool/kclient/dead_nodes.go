@@ -200,10 +200,12 @@ func AwaitCoordinators(ctx context.Context, client *kgo.Client, kind int8, keys 
 		if err != nil {
 			return nil //nolint:nilerr // The caller's own request will report this failure.
 		}
-		if slices.ContainsFunc(resp.Coordinators, isUnavailable) && time.Since(start) < coordinatorCreationTime {
+		unavailable := slices.IndexFunc(resp.Coordinators, isUnavailable)
+		if unavailable >= 0 && time.Since(start) < coordinatorCreationTime {
 			if !sleepBeforeRetry(ctx) {
 				return nil
 			}
+			noteRetry(client, req, kerr.ErrorForCode(resp.Coordinators[unavailable].ErrorCode))
 			continue
 		}
 		var nodeErr error
