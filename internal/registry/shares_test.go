@@ -13,6 +13,8 @@ import (
 
 // sendFrom opens connections from another machine than the rig's, and writes a text to each.
 func (r rig) sendFrom(host string, connections int, text string) {
+	// net/http keeps a connection for half a second after a request that it has not read to its end.
+	r.t.Cleanup(func() { time.Sleep(time.Second) })
 	for range connections {
 		c, err := r.Net.Host(host).Dial(r.t.Context(), r.Node(1).Host+":8081")
 		r.must(err)
