@@ -133,9 +133,8 @@ func (r *Reader) Poll(ctx context.Context, limit int) (records []*kgo.Record, er
 	if maxRecords := int(r.settings.number("max.poll.records")); limit <= 0 || limit > maxRecords {
 		limit = maxRecords
 	}
-	// Records of intact partitions come before the report of damage, so Poll first waits a while for them.
-	var damageDue time.Time
-	for len(records) == 0 && err == nil && ctx.Err() == nil {
+	var damageDue time.Time // zero until this call has seen damage
+	for ctx.Err() == nil && (damageDue.IsZero() || time.Now().Before(damageDue)) {
 		r.commitIfDue(ctx)
 		r.Client.AllowRebalance()
 		if err := r.matchTopicsIfDue(ctx); err != nil {
@@ -154,16 +153,19 @@ func (r *Reader) Poll(ctx context.Context, limit int) (records []*kgo.Record, er
 			}
 		})
 		records = slices.DeleteFunc(fetches.Records(), func(rec *kgo.Record) bool { return rec.Attrs.IsControl() })
-		switch {
-		case len(records) > 0 || err != nil || r.damage == nil:
-		case damageDue.IsZero() && ctx.Err() == nil:
+		if len(records) > 0 || err != nil {
+			return records, err
+		}
+		if r.damage != nil && damageDue.IsZero() {
+			// The records of intact partitions come before the report of damage, so wait a while for them.
 			damageDue = time.Now().Add(timerResolution)
-		case !time.Now().Before(damageDue) || ctx.Err() != nil:
-			err = r.damage
-			r.env.MarkFailed(err)
 		}
 	}
-	return records, err
+	if damageDue.IsZero() {
+		return nil, nil
+	}
+	r.env.MarkFailed(r.damage)
+	return nil, r.damage
 }
 
 // handleFetchError returns the error that Poll should report for a fetch error. That is nil for the errors
@@ -199,9 +201,9 @@ func (r *Reader) handleFetchError(topic string, partition int32, err error) erro
 
 // noteDamage warns that a read has reached a damaged batch, and makes Poll fail once it has no other records.
 func (r *Reader) noteDamage(topic string, partition int32) {
-	code, retries := kerr.CorruptMessage.Message, r.settings.retries
+	code := kerr.CorruptMessage.Message
 	text := fmt.Sprintf("%s for %s[%d]", code, topic, partition)
-	retries.onRefusal(&retries.fetch, code, "reading failed with "+text)
+	r.settings.retries.onFetchRefusal(code, text)
 	r.damage = &java.APIError{
 		Code:    kerr.CorruptMessage.Code,
 		Message: "Cannot read past a damaged batch: " + text + ". `kalda doctor` says how to repair it.",

@@ -123,8 +123,12 @@ func (l *retryLog) onPartitionErrors(errs string, inFetch bool) {
 			l.Failed(code, text)
 			continue
 		}
-		l.onRefusal(&l.fetch, code, "reading failed with "+text)
+		l.onFetchRefusal(code, text)
 	}
+}
+
+func (l *retryLog) onFetchRefusal(code, text string) {
+	l.onRefusal(&l.fetch, code, "reading failed with "+text)
 }
 
 func (l *retryLog) onRefusal(latest *atomic.Pointer[refusal], code, text string) {
