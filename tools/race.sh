@@ -10,7 +10,8 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-race() { CGO_ENABLED=1 go test -race -timeout 60m "$@"; }
+# The timeout only ends a test that hangs. The part clusters can take over an hour beside other suites.
+race() { CGO_ENABLED=1 go test -race -timeout 3h "$@"; }
 
 data_path() {
   race -cpu 1 ./internal/kafka/{wire,broker,broker/fetchsession,partition,waiting,replication/fetcher,coordinator} \
