@@ -148,7 +148,7 @@ func (r *Reader) Poll(ctx context.Context, limit int) (records []*kgo.Record, er
 				r.settings.retries.fetch.Store(nil) // A refusal that lasts is soon noted again.
 				r.positions.advance(p.Records[n-1])
 			}
-			if p.Err != nil {
+			if p.Err != nil && !isMetadataFailure(p) {
 				err = cmp.Or(err, r.handleFetchError(p.Topic, p.Partition, p.Err))
 			}
 		})
@@ -166,6 +166,16 @@ func (r *Reader) Poll(ctx context.Context, limit int) (records []*kgo.Record, er
 	}
 	r.env.MarkFailed(r.damage)
 	return nil, r.damage
+}
+
+// isMetadataFailure reports whether a poll's error only says that the metadata cannot be refreshed, as while
+// a broker refuses the login or has a wrong certificate. franz-go keeps trying and connectHook prints the
+// cause, so the consumer resumes once that is mended. Such an error names no partition, but neither do a
+// closed client and a fetch beyond franz-go's size limits, which has no exported error.
+func isMetadataFailure(p kgo.FetchTopicPartition) bool {
+	namesNoPartition := p.Topic == "" && p.Partition == -1
+	isTooLarge := strings.Contains(p.Err.Error(), "exceeds BrokerMax")
+	return namesNoPartition && !isTooLarge && !errors.Is(p.Err, kgo.ErrClientClosed)
 }
 
 // handleFetchError returns the error that Poll should report for a fetch error. That is nil for the errors
