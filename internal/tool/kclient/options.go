@@ -89,6 +89,7 @@ func (s *settings) producerOptions() []kgo.Opt {
 		kgo.Rack(s.values["client.rack"]),
 		kgo.AllowAutoTopicCreation(),
 		kgo.UnknownTopicRetries(-1),
+		kgo.AlwaysRetryEOF(), // A container's port proxy accepts and closes connections while its server is down.
 	}
 	// franz-go refuses a timeout of 0 or less, which Java's producer ignores unless it is transactional.
 	if timeout := s.duration("transaction.timeout.ms"); timeout > 0 || s.isSet("transactional.id") {
