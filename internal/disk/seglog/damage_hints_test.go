@@ -2,6 +2,7 @@ package seglog
 
 import (
 	"bytes"
+	"errors"
 	"slices"
 	"strings"
 	"syscall"
@@ -94,6 +95,9 @@ func TestDamageHints_EndWithTheirHoles(t *testing.T) {
 		"repair":     func(l *Log) error { _, err := l.Splice(l.Holes()[0], oneBatch(t, 6, 3, 1020, 0)); return err },
 		"truncation": func(l *Log) error { return l.TruncateTo(6) },
 		"log start":  func(l *Log) error { return l.SetStart(9) },
+		"truncation to a log start inside the hole": func(l *Log) error {
+			return errors.Join(l.SetStart(7), l.TruncateTo(7))
+		},
 	} {
 		m := vfs.NewMem()
 		l := logWithTwoHoles(t, m)

@@ -146,7 +146,8 @@ func (l *Log) lowerEnd(o batch.Offset) {
 	l.end.publish(o)
 	l.flushes.truncate(o)
 	l.compaction.lowerCleaned(o)
-	l.holes.remove(func(h *HoleError) bool { return h.First >= o })
+	// The log may start inside a hole. A truncation to that start also removes the hole's batch.
+	l.holes.remove(func(h *HoleError) bool { return max(h.First, l.LocalStart()) >= o })
 }
 
 // TruncateFully removes all batches, and leaves an empty log that starts at offset o.
