@@ -89,6 +89,16 @@ func TestDamageHints_AreBounded(t *testing.T) {
 	}
 }
 
+func TestTruncateTo_TheLogStartKeepsAnEarlierHole(t *testing.T) {
+	t.Parallel()
+	l := logWithTwoHoles(t, vfs.NewMem())
+	scrubAll(t, l)
+	noErrors(t, l.SetStart(firstHole.Next), l.TruncateTo(firstHole.Next))
+	if !l.InHole(firstHole.First) {
+		t.Errorf("InHole(%d) = false; want true, because the damaged batch is still in the file", firstHole.First)
+	}
+}
+
 func TestDamageHints_EndWithTheirHoles(t *testing.T) {
 	t.Parallel()
 	for name, removeHole := range map[string]func(*Log) error{

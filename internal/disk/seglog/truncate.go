@@ -146,8 +146,9 @@ func (l *Log) lowerEnd(o batch.Offset) {
 	l.end.publish(o)
 	l.flushes.truncate(o)
 	l.compaction.lowerCleaned(o)
-	// The log may start inside a hole. A truncation to that start also removes the hole's batch.
-	l.holes.remove(func(h *HoleError) bool { return max(h.First, l.LocalStart()) >= o })
+	// The log may start inside a hole. A truncation to that start also removes the hole's batch. The holes
+	// before the start stay in the file, where a replay of the producers' state meets them.
+	l.holes.remove(func(h *HoleError) bool { return h.Next > o && max(h.First, l.LocalStart()) >= o })
 }
 
 // TruncateFully removes all batches, and leaves an empty log that starts at offset o.
