@@ -34,6 +34,9 @@ type Cursor struct {
 	// FirstCopy passes over deleted records until the copy has caught up. It begins with the very records that
 	// expire next, and would lack them just the same had it begun later.
 	FirstCopy bool
+	// MayBeComplete marks a first copy that may have caught up after its last checkpoint. Like a copy that is
+	// known to have caught up, it stops before a gap that would probably spoil it.
+	MayBeComplete bool
 	// Audited leaves every gap without a proof to an Audit, and not only those of a first copy from before Kafka
 	// 3.1. In both cases, the driver owes that Audit for a Position that is Unverified.
 	Audited bool

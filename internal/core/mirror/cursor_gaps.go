@@ -45,6 +45,12 @@ func (r Retention) tombstonesStayMs() int64 {
 	return r.DeleteRetentionMs
 }
 
+// TombstonesMayHaveExpired reports whether a tombstone that was committed after a time can be gone by now.
+// It is false if that time is 0, which means unknown.
+func (r Retention) TombstonesMayHaveExpired(sinceMs, nowMs int64) bool {
+	return sinceMs > 0 && nowMs-sinceMs > r.tombstonesStayMs()
+}
+
 // NeedsSettings reports whether the driver should call OnSettings every few seconds.
 func (c *Cursor) NeedsSettings() bool { return c.Behind() || c.highWatermark < 0 }
 
@@ -87,7 +93,8 @@ func (c *Cursor) checkCompaction(run batchRun, r Response) *Stop {
 	fromMs := cmp.Or(c.ahead.lastBelow(run.firstAbsent), c.position.CaughtUpMs, r.ReceivedMs)
 	behindMs := r.ReceivedMs - fromMs
 	isNew := run.absentEnd > c.copyEnd
-	if isNew && !c.isFilling() && behindMs > c.Retention.tombstonesStayMs() {
+	isUsable := !c.isFilling() || c.MayBeComplete
+	if isNew && isUsable && behindMs > c.Retention.tombstonesStayMs() {
 		// The copy is good as it is, and going on would probably spoil it.
 		return Stopf(CauseCompacted, "the copy is %v behind, which is more than delete.retention.ms (%d), and compaction has removed records from offset %d on: tombstones or transaction markers may be missing",
 			time.Duration(behindMs)*time.Millisecond, c.Retention.DeleteRetentionMs, max(run.firstAbsent, c.copyEnd))

@@ -77,6 +77,21 @@ func TestPendingAuditLetsNoLaggingCopyPassAGap(t *testing.T) {
 	}
 }
 
+func TestLaggingFirstCopyStopsBeforeAGapOnlyIfItMayBeComplete(t *testing.T) {
+	for mayBeComplete, want := range map[bool]Cause{true: CauseCompacted, false: ""} {
+		l := newModelLog(3, 3, 3, 3)
+		l.compactAway(2)
+		c := NewCursor(Position{CaughtUpMs: l.nowMs}, compactedHourly, 3, false)
+		c.FirstCopy, c.MayBeComplete, c.Audited = true, mayBeComplete, true
+		l.nowMs += 2 * hourMs
+		cause, _ := l.drain(c)
+		if passed := c.Position().Offset > 6; cause != want || passed == mayBeComplete {
+			t.Errorf("may be complete %v: cause %q at %+v, want %q, and the gap passed only without a stop",
+				mayBeComplete, cause, c.Position(), want)
+		}
+	}
+}
+
 func TestFirstCopyFromBeforeKafka31IsAlwaysAudited(t *testing.T) {
 	for _, audited := range []bool{true, false} {
 		l := newModelLog(3, 3, 3)

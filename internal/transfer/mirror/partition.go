@@ -45,6 +45,12 @@ type partition struct {
 	logStart  int64 // of the copy
 	sourceEnd int64 // -1 if it is unknown
 
+	// mayBeComplete is set if this process found a copy older than delete.retention.ms, and no checkpoint
+	// showed that records were missing. The previous process may have been killed before it could record the
+	// end of the first copy. A more recent copy goes on as a first copy, which may take longer than that
+	// retention. So does a copy without a date, or with a checkpoint of a later run. Their audit finds any harm.
+	mayBeComplete bool
+
 	auditedBytes int64 // the most that an attempt at the pending audit has read
 
 	stop        *mirror.Stop

@@ -108,18 +108,21 @@ func (c *copier) assign(p *partition, found destination.Result) source.Assignmen
 	p.position = mirror.ResumePosition(found.End, p.position, positionOf(saved))
 	p.firstCopy = p.firstCopy && saved.FirstCopy || p.position.CaughtUpMs == 0
 	p.end, p.logStart = found.End, found.LogStart
-	if p.assignments == 0 {
-		p.firstEnd = found.End
-	}
 	if found.End > 0 && p.position.CaughtUpMs == 0 { // No checkpoint fits, but the copy is at least this old.
 		p.position.CaughtUpMs = lastCopiedMs
+	}
+	if p.assignments == 0 {
+		p.firstEnd = found.End
+		retention := mirror.RetentionOf(p.Partition.Topic, p.topic.settings)
+		isOld := retention.TombstonesMayHaveExpired(p.position.CaughtUpMs, time.Now().UnixMilli())
+		p.mayBeComplete = isOld && found.End > 0 && found.End >= saved.SourceEnd
 	}
 	p.assigned = true
 	p.assignments++
 	return source.Assignment{
 		Partition: p.Partition, TopicID: p.Source.TopicID, Settings: p.topic.settings,
 		Position: p.position, CopyEnd: found.End, AcceptGap: p.acceptGap,
-		FirstCopy: p.firstCopy && saved.FirstCopy, Audited: true,
+		FirstCopy: p.firstCopy && saved.FirstCopy, MayBeComplete: p.mayBeComplete, Audited: true,
 	}
 }
 

@@ -47,6 +47,8 @@ type Assignment struct {
 	AcceptGap bool
 	// FirstCopy does the same only for mirror.CauseExpired.
 	FirstCopy bool
+	// MayBeComplete means that a first copy may have caught up after its last checkpoint.
+	MayBeComplete bool
 	// Audited passes a gap that may have held tombstones, as a first copy from before Kafka 3.1 always does. The
 	// Position is then Unverified, and the caller owes a mirror.Audit.
 	Audited bool
@@ -157,7 +159,7 @@ func (r *Reader) Assign(assignments ...Assignment) {
 		}
 		retention := mirror.RetentionOf(a.Partition.Topic, a.Settings)
 		cursor := mirror.NewCursor(a.Position, retention, a.CopyEnd, a.AcceptGap)
-		cursor.FirstCopy, cursor.Audited = a.FirstCopy, a.Audited
+		cursor.FirstCopy, cursor.MayBeComplete, cursor.Audited = a.FirstCopy, a.MayBeComplete, a.Audited
 		r.partitions[a.Partition] = &partition{
 			name:    a.Partition,
 			topicID: a.TopicID,
