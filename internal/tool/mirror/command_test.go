@@ -137,3 +137,11 @@ func TestReportEscapesStoredTexts(t *testing.T) {
 		t.Errorf("printReport() wrote %q; want the text escaped in all 4 places", out.String())
 	}
 }
+
+func TestPrintReport_NamesPendingAuditsAfterTheTable(t *testing.T) {
+	var out strings.Builder
+	printReport(&out, mirror.Report{Unverified: []string{"c-0"}}, noon)
+	if _, rest, _ := strings.Cut(out.String(), "\n"); !strings.HasPrefix(rest, "Deleted keys may remain in c-0,") {
+		t.Errorf("printReport() wrote %q; want the header, and then a warning for c-0", out.String())
+	}
+}

@@ -49,6 +49,9 @@ func printReport(w io.Writer, r mirror.Report, now time.Time) {
 	if r.SourceError != "" {
 		fmt.Fprintf(w, "The lag is the last that a mirror saw, because the present one needs the source (%s).\n", printable.Line(r.SourceError))
 	}
+	for _, name := range r.Unverified {
+		fmt.Fprintf(w, "Deleted keys may remain in %s, which the mirror has yet to check for missed tombstones.\n", name)
+	}
 	for _, line := range r.LeftBehind {
 		fmt.Fprintf(w, "A switch will not copy %s.\n", printable.Line(line))
 	}

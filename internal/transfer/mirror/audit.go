@@ -75,15 +75,19 @@ func (c *copier) audit(ctx context.Context, p *partition) error {
 	return nil
 }
 
-// noteUnverified tells a failover's operator about the copies whose audit was still due.
-func (s *session) noteUnverified(topics []*topic) {
-	var names []string
+// unverified names the partitions whose audit is due.
+func unverified(topics []*topic) (names []string) {
 	for _, p := range partitionsOf(topics) {
 		if p.position.Unverified > 0 && p.stop == nil {
 			names = append(names, p.Partition.String())
 		}
 	}
-	if len(names) > 0 {
+	return names
+}
+
+// noteUnverified tells a failover's operator about the copies whose audit was still due.
+func (s *session) noteUnverified(topics []*topic) {
+	if names := unverified(topics); len(names) > 0 {
 		s.noticef("Deleted keys may remain in %s, which the mirror had yet to check for missed tombstones.", abbreviate(names))
 	}
 }

@@ -45,6 +45,45 @@ func TestAudit_FindsAKeyErasedUnderPassingSettings(t *testing.T) {
 	})
 }
 
+func TestAudit_StatusNamesAPendingOne(t *testing.T) {
+	t.Parallel()
+	withPair(t, func(p *pair) {
+		p.from.CreateTopic("c", 1, 1, eagerCompaction...)
+		p.from.check(nil, p.from.send(p.from.Producer(), "c", "erased", "x"))
+		p.succeeds(once)
+		p.erase("erased")
+		p.from.set("c", "delete.retention.ms", "86400000")
+		p.config.Interval = time.Minute // The audit begins after one interval.
+		stop := p.start()
+		await(p, "the gap passed", true, func() bool { return p.to.offsets("c", 0).HighWatermark > 1 })
+		stop()
+		expect(p, "unverified", fmt.Sprint(p.succeeds(mirror.Status).Unverified), "[c-0]")
+	})
+}
+
+// The second process finds records without a checkpoint, as it would after a kill.
+func TestAudit_LetsAFirstCopyWithoutACheckpointOutlastTheTombstones(t *testing.T) {
+	t.Parallel()
+	withPair(t, func(p *pair) {
+		p.from.CreateTopic("c", 1, 1, eagerCompaction...)
+		p.from.set("c", "delete.retention.ms", "20000")
+		producer := p.from.Producer(kgo.ProducerBatchCompression(kgo.NoCompression()))
+		for i := range 100 {
+			p.from.check(nil, p.from.send(producer, "c", fmt.Sprint("key", i), strings.Repeat("x", 20_000)))
+		}
+		p.config.Rate, p.config.Interval = 20_000, 10*time.Second
+		stopFirst := p.start()
+		await(p, "the first record", true, func() bool { return p.to.offsets("c", 0).HighWatermark > 0 })
+		p.start()
+		time.Sleep(time.Second)
+		stopFirst()
+		p.erase("key99")
+		expect(p, "unfinished", p.to.offsets("c", 0).HighWatermark < 99, true)
+		end := p.from.offsets("c", 0).HighWatermark
+		await(p, "the copy's end", end, func() int64 { return p.to.offsets("c", 0).HighWatermark })
+	})
+}
+
 func TestAudit_LetsAFirstCopyOutlastTheTombstones(t *testing.T) {
 	t.Parallel()
 	for erased, want := range map[string]core.Cause{"key39": "", "key0": core.CauseCompacted} {

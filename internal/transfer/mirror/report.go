@@ -35,6 +35,9 @@ type Report struct {
 	SourceError string `json:"sourceError,omitempty"`
 	// LeftBehind names what a switch will not copy, such as passwords. Only Status and a dry run fill it.
 	LeftBehind []string `json:"leftBehind,omitempty"`
+	// Unverified names the partitions that the mirror has yet to check for missed tombstones. Only Status
+	// fills it.
+	Unverified []string `json:"unverified,omitempty"`
 	// DryRun means that the topics show what a failover would lose.
 	DryRun bool `json:"dryRun,omitempty"`
 }

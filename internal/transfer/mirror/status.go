@@ -56,6 +56,7 @@ func (s *session) status(ctx context.Context) (Report, error) {
 	}
 	s.glanceAtSource(ctx, v)
 	r := s.reportStandby(v)
+	r.Unverified = unverified(v.unreleased())
 	r.LeftBehind, _ = s.previewTransfer(ctx, v.unreleased())
 	return r, nil
 }
