@@ -40,6 +40,7 @@ const (
 	causeTopics       = "a subscribed topic was created, deleted or expanded"
 	causeRegex        = "the topics that match a subscribed pattern changed"
 	causeInitialized  = "new partitions are ready to be assigned"
+	causeReinitialize = "an unanswered initialization is repeated"
 	causeReset        = "the group's offsets were reset"
 	causeStreamsSetup = "the topology, its topics or the group's settings changed"
 	causeDowngrade    = "the group returned to the classic protocol"

@@ -16,7 +16,7 @@ const shareType = "share"
 // in place, so that a rollback only has to restore a pointer.
 type shareGroup struct {
 	// epoch is the group epoch. It is bumped when members, subscriptions, subscribed topics or initialized
-	// partitions change.
+	// partitions change, and to fence earlier requests to the share coordinator.
 	epoch           int32
 	metadataHash    int64 // the hash of the subscribed topics when epoch was last bumped
 	assignmentEpoch int32 // the group epoch that target was computed for

@@ -110,12 +110,21 @@ func (s *shareGroup) sortedTopicIDs() []UUID {
 // requestInitialization marks the uninitialized partitions of the subscribed topics as initializing, and
 // returns the requests for the share coordinator. A pending request is repeated if it got no result within
 // Config.ShareInitRetryInterval, or if it was made before this coordinator loaded the group.
+//
+// Before it repeats a request that initRequestedAt does not track, as after a load or a rollback, it bumps
+// the group epoch. The previous coordinator may still be retrying, and in the same epoch its request could
+// discard what the group has consumed since.
+//
+// A late request can still do that in rarer cases: if it is a copy of this coordinator's own request, if it
+// restores lost state, or if this broker became the coordinator again and the answer to its first request
+// overtook the second.
 func (c *Core) requestInitialization(g *group) (requests []ShareStateInit) {
 	s, current := g.share, stateVersion{c.image, g.share.version}
 	if s.allInitializedVersion == current {
 		return nil
 	}
 	changed, allInitialized := map[UUID]*shareTopicState{}, true
+	firstEpoch := s.epoch
 	for _, name := range s.subscribedTopics() {
 		t := topicByName(c.image, name)
 		if t == nil {
@@ -133,6 +142,10 @@ func (c *Core) requestInitialization(g *group) (requests []ShareStateInit) {
 		missing := c.partitionsToInitialize(s, t, &state)
 		if missing == nil {
 			continue
+		}
+		_, isTracked := s.initRequestedAt[id]
+		if len(state.initializing) > 0 && !isTracked && s.epoch == firstEpoch {
+			c.bumpShareEpoch(g, rebalanceCause{reason: causeReinitialize})
 		}
 		start := int64(-1) // The partition's leader chooses the start offset.
 		if len(state.initialized) > 0 {
