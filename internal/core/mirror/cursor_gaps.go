@@ -91,11 +91,11 @@ func (c *Cursor) checkCompaction(run batchRun, r Response) *Stop {
 		return nil
 	}
 	fromMs := cmp.Or(c.ahead.lastBelow(run.firstAbsent), c.position.CaughtUpMs, r.ReceivedMs)
-	behindMs := r.ReceivedMs - fromMs
 	isNew := run.absentEnd > c.copyEnd
 	isUsable := !c.isFilling() || c.MayBeComplete
-	if isNew && isUsable && behindMs > c.Retention.tombstonesStayMs() {
+	if isNew && isUsable && c.Retention.TombstonesMayHaveExpired(fromMs, r.ReceivedMs) {
 		// The copy is good as it is, and going on would probably spoil it.
+		behindMs := r.ReceivedMs - fromMs
 		return Stopf(CauseCompacted, "the copy is %v behind, which is more than delete.retention.ms (%d), and compaction has removed records from offset %d on: tombstones or transaction markers may be missing",
 			time.Duration(behindMs)*time.Millisecond, c.Retention.DeleteRetentionMs, max(run.firstAbsent, c.copyEnd))
 	}
