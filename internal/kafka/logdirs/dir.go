@@ -57,6 +57,7 @@ type Dir struct {
 	strays     []string // folder names; owned by the caller of SetAside and DeleteOldFolders
 
 	adoptedFutures sync.Map // partitions whose future log must be promoted before their log is opened
+	unreadableIDs  sync.Map // when each read failed that RetryTopicIDs repeats, by ident.TopicPartition
 
 	// postponed holds the partitions that are placed here but whose log could not be opened yet because of a
 	// transient error (see opening.go). The value is the channel that receives the result of the latest retry,

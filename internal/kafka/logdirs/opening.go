@@ -169,7 +169,7 @@ func (d *Dir) retryOnePostponed(opened func(*partition.Partition)) bool {
 	s.placementMu.Unlock()
 	if attached {
 		opened(p)
-		s.openedAfterRetry.Add(1)
+		s.successfulRetries.Add(1)
 		s.ScheduleAssignmentReport()
 	}
 	return true
@@ -201,5 +201,5 @@ func (d *Dir) endPostponement(p *partition.Partition) bool {
 	return postponed
 }
 
-// OpenedAfterRetry returns the number of logs that OpenPostponed has opened.
-func (s *Set) OpenedAfterRetry() int64 { return s.openedAfterRetry.Load() }
+// SuccessfulRetries counts the logs that OpenPostponed has opened, and the ids that RetryTopicIDs has read.
+func (s *Set) SuccessfulRetries() int64 { return s.successfulRetries.Load() }

@@ -121,11 +121,11 @@ type Set struct {
 	assignmentsPending atomic.Bool // the next health check must call ReportAssignments
 	// metadataCurrent is set by RenameStrays, when the broker has first caught up with the metadata. A partition
 	// that becomes hosted later cannot have had a log here.
-	metadataCurrent  atomic.Bool
-	openedAfterRetry atomic.Int64
-	findings         sync.Map // the finding of each *partition.Partition whose log is unreadable
-	interruptedMoves sync.Map // hosted partitions that OpenLogs left without a log in the middle of a move
-	retentionRunning sync.Map // partitions for which deleteSegments is running
+	metadataCurrent   atomic.Bool
+	successfulRetries atomic.Int64
+	findings          sync.Map // the finding of each *partition.Partition whose log is unreadable
+	interruptedMoves  sync.Map // hosted partitions that OpenLogs left without a log in the middle of a move
+	retentionRunning  sync.Map // partitions for which deleteSegments is running
 
 	placementMu placementLock // held while logs are opened or renamed, or the table changes
 	// preferredDirs holds what AlterReplicaLogDirs asked for replicas that are not hosted yet.

@@ -23,6 +23,7 @@ func (s *Set) UnopenedTopicIDs(name ident.TopicPartition) (ids []meta.UUID, err 
 		}
 		id, err := d.disk.TopicIDOnDisk(name.Topic, name.Partition)
 		if err != nil {
+			d.noteTopicIDError(name, err)
 			return nil, err
 		}
 		if id != [16]byte{} {

@@ -107,9 +107,10 @@ const openRetry = time.Second
 
 // openPostponedLogs retries the logs that could not be opened, until the Host closes, and gives each replica
 // its role once its log is open. It sets no role while Apply runs, because a replica may then still have a
-// state from before this run's registration.
+// state from before this run's registration. It also retries the topic ids that could not be read.
 func (h *Host) openPostponedLogs() {
 	for clock.Sleep(h.stop, openRetry) {
+		h.dirs.RetryTopicIDs(h.stop)
 		h.dirs.OpenPostponed(h.stop, func(p *partition.Partition) {
 			select {
 			case h.applying <- struct{}{}:

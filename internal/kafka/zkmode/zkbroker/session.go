@@ -203,8 +203,9 @@ func (m *Member) reportDirHealth(ctx context.Context, reported string) (string, 
 		problems.WriteString(m.offlineReplicas())
 	}
 	problems.WriteString(m.tieredTopics())
-	if n := m.parts.Broker.LogDirs().OpenedAfterRetry(); n > 0 { // The controller may consider them offline.
-		fmt.Fprintf(&problems, " opened late:%d", n)
+	// A replica that can serve after a retry may still be offline for the controller.
+	if n := m.parts.Broker.LogDirs().SuccessfulRetries(); n > 0 {
+		fmt.Fprintf(&problems, " retried:%d", n)
 	}
 	if problems.String() == reported {
 		return reported, nil

@@ -93,6 +93,47 @@ func TestUnreadableTopicID_IsReadAgainWhenDescriptorsAreFree(t *testing.T) {
 	})
 }
 
+// startWithFailingReads restarts a broker that has the record "a" in t. After the inspection's two reads, every
+// read of the log's topic id fails.
+func startWithFailingReads(t *testing.T, c *clustertest.Cluster) *clustertest.Node {
+	n := c.Node(1)
+	c.CreateTopicOn("t", []int32{1})
+	c.Produce("t", 0, "a")
+	n.Stop()
+	n.Launch()
+	n.Faults().Fail(vfstest.OpRead, topicIDFile, 3, vfstest.Fault{Err: syscall.EIO, Forever: true})
+	must(t, n.AwaitStarted())
+	return n
+}
+
+func TestUnreadableTopicID_ReplicaServesOnceTheErrorPasses(t *testing.T) {
+	run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		n := startWithFailingReads(t, c)
+		time.Sleep(45 * time.Second)
+		if n.Server().Ready() == nil {
+			t.Fatal("the broker is ready, want its replica offline while the reads fail")
+		}
+		n.Faults().ClearRules()
+		wantValues(t, c, "t", "a")
+	})
+}
+
+// The operator copies the folder back, and partition.metadata arrives before the segments.
+func TestUnreadableTopicID_FolderIsNotOpenedDuringALaterRepair(t *testing.T) {
+	run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		n := startWithFailingReads(t, c)
+		time.Sleep(2 * time.Minute)
+		must(t, n.Disk.Rename("/data/t-0", "/data/repair"))
+		id, err := vfs.ReadFile(n.Disk, "/data/repair/partition.metadata")
+		must(t, err, n.Disk.MkdirAll("/data/t-0", 0o755), vfs.WriteFile(n.Disk, topicIDFile, id))
+		n.Faults().ClearRules()
+		time.Sleep(10 * time.Minute)
+		if n.Server().Ready() == nil {
+			t.Fatal("the broker is ready, want the incomplete folder to stay unopened")
+		}
+	})
+}
+
 func TestUnreadableTopicID_StopsNeitherOtherReplicasNorTheDeletion(t *testing.T) {
 	run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		n := c.Node(1)
