@@ -143,6 +143,8 @@ func (b *rebuild) copyChunk(ctx context.Context, s *sources) error {
 	isGone := isGap || errors.Is(readErr, fs.ErrNotExist) && found.Next <= s.p.HW()
 	switch {
 	case found.Action == replica.FillCopy, found.Action == replica.FillCompacted:
+		// The source may have compacted a record away for a later one that this replica has yet to fetch. The
+		// later one is committed, so the key is missing only if every replica that has it is lost meanwhile.
 		return b.add(s, found.source, found.chunk)
 	case !isGap && s.mayTruncate(found):
 		b.end, b.oldEnd = &leaderEnd{b.Next(), s.state.LeaderEpoch}, s.localEnd
