@@ -199,6 +199,8 @@ func (k *zkKafka) checkNoLossDuring(topics []string, body func()) {
 	for _, topic := range topics {
 		l := cluster.NewLedger(k.T, k.brokers[0], topic, 8,
 			kgo.RecordDeliveryTimeout(3*time.Minute), kgo.MetadataMaxAge(5*time.Second))
+		// franz-go gives up if a broker dies during the handshake that precedes its first write.
+		suite.Must(k.T, l.Fill(1))
 		l.Start(10 * time.Millisecond)
 		ledgers = append(ledgers, l)
 	}
