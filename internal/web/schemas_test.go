@@ -121,6 +121,33 @@ func TestBuiltInRegistry(t *testing.T) {
 		t.Fatal("no link to the schema in", page)
 	}
 	v.expect("/"+html.UnescapeString(link[1]), `:.staging:pay-value Avro 1 1 `, "t-value")
+
+	register("staff-value", sr.TypeAvro, `{"type":"record","name":"Staff","fields":[
+		{"name":"name","type":"string"},{"name":"age","type":"int"},
+		{"name":"marks","type":{"type":"array","items":{"type":"enum","name":"E","symbols":["`+name+`"]}}}]}`)
+	checkSearchByField(t, c)
+}
+
+// checkSearchByField checks that a search, which decodes only the fields that it tests, shows whole records.
+func checkSearchByField(t *testing.T, c *clustertest.Cluster) {
+	const prefix = "\x00\x00\x00\x00\x09"
+	ada, bob := prefix+"\x06Ada\x48\x00", prefix+"\x06Bob\x50\x00"
+	truncated := prefix + "\x06Ada\x48"
+	tooLarge := prefix + "\x06Eve\x02\x80\x80\x01" + strings.Repeat("\x00", 8193)
+	c.CreateTopic("staff", 1, 1)
+	c.Produce("staff", 0, ada, bob, truncated)
+	v := visit(t, c.Node(2)).as("node", "n")
+	for _, query := range []string{
+		"field=name=Ada", "field=age<40", "field=name&field=age=36", "field=name&value=:36", "field=name&field=~36",
+	} {
+		v.expect("/topics/staff/search?"+query,
+			`1 record could not be decoded.* 1 record found.* {"name":"Ada","age":36,"marks":\[\]}`, "Bob")
+		v.expect("/topics/staff/download?"+query, `\\"name\\":\\"Ada\\",\\"age\\":36,.* {"warning":`, "Bob")
+	}
+	// A record that is too large to show as JSON is still found by a small field.
+	c.Produce("staff", 0, tooLarge)
+	v.expect("/topics/staff/search?field=name=Eve", ` 1 record could not .* 1 record found.*Eve.*limit exceeded`)
+	v.expect("/topics/staff/download?field=name=Eve", `"offset":3,.*"value_error":"[^"]*limit exceeded`)
 }
 
 func TestOutsideRegistry(t *testing.T) {

@@ -61,9 +61,12 @@ func (r *Registry) Decoders(topic string) (keys, values *Decoder) {
 }
 
 // Decode returns the JSON form of data, which is valid until the next call. It returns data itself if that
-// names no schema, and with every error.
-func (d *Decoder) Decode(ctx context.Context, data []byte, headers batch.PackedHeaders) ([]byte, Ref, error) {
-	in := serde.Input{Data: data, Subject: d.subject}
+// names no schema, and with every error. If fields are given, the JSON form may lack the other members of its
+// outermost object, and the Ref is then Partial.
+func (d *Decoder) Decode(
+	ctx context.Context, data []byte, headers batch.PackedHeaders, fields []string,
+) ([]byte, Ref, error) {
+	in := serde.Input{Data: data, Subject: d.subject, Fields: fields}
 	for _, h := range headers.All() {
 		if h.Key == d.header {
 			in.Header = h.Value

@@ -21,6 +21,11 @@ const (
 // Decode writes JSON as it reads, without building the value. A big-decimal, and a decimal with a precision
 // above 990, appear as bytes.
 func (s *parsed) Decode(dst, payload []byte) ([]byte, error) {
+	return s.DecodeFields(dst, payload, nil)
+}
+
+// DecodeFields implements schema.Selective. It leaves fields out only if the whole schema is a record.
+func (s *parsed) DecodeFields(dst, payload []byte, names []string) ([]byte, error) {
 	allowed := min(baseJSONSize+maxExpansion*int64(len(payload)), int64(s.maxDecodedSize))
 	d := decoders.Get().(*decoder)
 	defer d.release()
@@ -28,7 +33,13 @@ func (s *parsed) Decode(dst, payload []byte) ([]byte, error) {
 	if s.omitsLength() {
 		d.in = append(binary.AppendVarint(nil, int64(len(payload))), payload...)
 	}
-	if err := d.value(s.root, 0); err != nil {
+	var err *schema.Mismatch
+	if len(names) > 0 && s.root.kind == kindRecord {
+		err = d.selectedFields(s.root, names)
+	} else {
+		err = d.value(s.root, 0)
+	}
+	if err != nil {
 		return dst, err
 	}
 	if len(d.in) > 0 {
@@ -39,7 +50,7 @@ func (s *parsed) Decode(dst, payload []byte) ([]byte, error) {
 
 type decoder struct {
 	in, out []byte
-	maxOut  int
+	maxOut  int // the length of out beyond which no further value is read; skipped values lower it
 }
 
 // decoders saves the one allocation that a record would take.
@@ -50,12 +61,20 @@ func (d *decoder) release() {
 	decoders.Put(d)
 }
 
+func (d *decoder) exceedsLimit(depth int) bool { return depth >= maxDepth || len(d.out) > d.maxOut }
+
+// limitError names the limit for which exceedsLimit has returned true.
+func limitError(depth int) *schema.Mismatch {
+	if depth >= maxDepth {
+		return schema.Mismatchf("%w: more than %d levels of nesting", schema.ErrLimit, maxDepth)
+	}
+	return schema.Mismatchf("%w: the value is too large as JSON", schema.ErrLimit)
+}
+
 func (d *decoder) value(n *node, depth int) *schema.Mismatch {
 	switch {
-	case depth >= maxDepth:
-		return schema.Mismatchf("%w: more than %d levels of nesting", schema.ErrLimit, maxDepth)
-	case len(d.out) > d.maxOut:
-		return schema.Mismatchf("%w: the value is too large as JSON", schema.ErrLimit)
+	case d.exceedsLimit(depth):
+		return limitError(depth)
 	case n.logical != nil:
 		return n.logical.decode(d, n)
 	}
@@ -104,6 +123,10 @@ func (d *decoder) value(n *node, depth int) *schema.Mismatch {
 }
 
 func (d *decoder) integer(k kind) (int64, *schema.Mismatch) {
+	if in := d.in; len(in) > 0 && in[0]&0x81 == 0 { // The usual number, 0 to 63, is one even byte.
+		d.in = in[1:]
+		return int64(in[0] / 2), nil
+	}
 	number, length := binary.Varint(d.in)
 	if length == 0 {
 		return 0, schema.Mismatchf("the payload ends too early")

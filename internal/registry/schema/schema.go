@@ -65,6 +65,14 @@ type Schema interface {
 	Encode(dst, value []byte, message string) ([]byte, error)
 }
 
+// Selective is a Schema that decodes a few fields of a value faster than all of them.
+type Selective interface {
+	// DecodeFields is Decode, but may leave out the members of the outermost object that are not among the
+	// names. It refuses the same payloads, except that what it leaves out counts less toward the size limit.
+	// Without names, it leaves out nothing.
+	DecodeFields(dst, payload []byte, names []string) ([]byte, error)
+}
+
 // Lenient is a Schema for which compatibilityPolicy=LENIENT allows more changes.
 type Lenient interface {
 	// CheckReadsLeniently is CheckReads under that policy.

@@ -73,11 +73,19 @@ func (d *Decoder) Decode(ctx context.Context, dst []byte, in Input) ([]byte, Inf
 	if d.MaxSize > 0 && len(payload) > d.MaxSize {
 		return dst, e.info, fmt.Errorf("%w: more than %d bytes", schema.ErrLimit, d.MaxSize)
 	}
-	out, err := e.schema.Decode(dst, payload)
+	var out []byte
+	var err error
+	info := e.info
+	if selective, ok := e.schema.(schema.Selective); ok && len(in.Fields) > 0 {
+		info.Partial = true
+		out, err = selective.DecodeFields(dst, payload, in.Fields)
+	} else {
+		out, err = e.schema.Decode(dst, payload)
+	}
 	if err != nil {
 		return dst, e.info, fmt.Errorf("the data does not fit schema %v: %w", key, err)
 	}
-	return out, e.info, nil
+	return out, info, nil
 }
 
 func (d *Decoder) cached(key schemaKey) *entry {

@@ -47,13 +47,16 @@ type Input struct {
 	Data    []byte
 	Header  []byte // the value of the record's last KeyHeader or ValueHeader, if any
 	Subject string // TOPIC-key or TOPIC-value; optional
+	// Fields, if any, are the only members of the outermost JSON object that the caller needs.
+	Fields []string
 }
 
-// Info describes the schema of an Input, as far as it is known.
+// Info describes the schema of an Input, as far as it is known, and how the Input was decoded.
 type Info struct {
-	ID   int32
-	GUID string
-	Type schema.Type
+	Partial bool // the JSON form may lack the members that are not among Input.Fields
+	ID      int32
+	GUID    string
+	Type    schema.Type
 }
 
 // schemaKey is how an Input names its schema. It has the subject because each context has its own ids.
@@ -79,10 +82,13 @@ func (k schemaKey) info() Info {
 }
 
 // split separates the name of the schema from the payload.
-func (in Input) split() (key schemaKey, payload []byte, ok bool) {
+func (in *Input) split() (key schemaKey, payload []byte, ok bool) {
+	if len(in.Header) == 0 || in.Data == nil {
+		return in.cutPrefix(in.Data)
+	}
 	key, indexPath, ok := in.cutPrefix(in.Header)
 	switch {
-	case !ok || in.Data == nil:
+	case !ok:
 		return in.cutPrefix(in.Data)
 	case len(indexPath) == 0:
 		return key, in.Data, true
@@ -90,7 +96,7 @@ func (in Input) split() (key schemaKey, payload []byte, ok bool) {
 	return key, slices.Concat(indexPath, in.Data), true
 }
 
-func (in Input) cutPrefix(b []byte) (key schemaKey, rest []byte, ok bool) {
+func (in *Input) cutPrefix(b []byte) (key schemaKey, rest []byte, ok bool) {
 	key.subject = in.Subject
 	switch {
 	case len(b) >= idPrefixSize && b[0] == idMagic:

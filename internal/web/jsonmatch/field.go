@@ -25,6 +25,15 @@ type Field struct {
 	found     number
 }
 
+// Member returns the name of the only member of an outermost object on which In depends. It returns false
+// if the path does not begin with a name.
+func (f *Field) Member() (name string, ok bool) {
+	if len(f.path) == 0 || f.path[0].index != byName {
+		return "", false
+	}
+	return f.path[0].name, true
+}
+
 // In reports whether data is JSON in which some value at the path meets the condition.
 func (f *Field) In(data []byte) bool {
 	if f.spelledOut && !bytes.Contains(data, f.operand) && bytes.IndexByte(data, '\\') < 0 {

@@ -58,6 +58,20 @@ func TestField(t *testing.T) {
 	}
 }
 
+func TestField_Member(t *testing.T) {
+	for condition, want := range map[string]string{
+		"id": "id", "$.customer.name=x": "customer", `"a.b".c<1`: "a.b", "items[0].sku": "items", "[0].sku": "", "~x": "",
+	} {
+		f, err := ParseField(condition)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, ok := f.Member(); got != want || ok != (want != "") {
+			t.Errorf("Member() of %s = %q, %t; want %q", condition, got, ok, want)
+		}
+	}
+}
+
 func FuzzField(f *testing.F) {
 	f.Add("items[1].tags>=1.5e3", order)
 	f.Add(`"\"`, `[[{"\ud83d":"`)

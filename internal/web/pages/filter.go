@@ -33,9 +33,24 @@ type filter struct {
 type partFilter struct {
 	text   *jsonmatch.Text
 	fields []*jsonmatch.Field
+	needed []string // the outermost fields that the conditions read, or nil if they read all
 }
 
-func (f partFilter) isEmpty() bool { return f.text.IsEmpty() && len(f.fields) == 0 }
+func (f *partFilter) isEmpty() bool { return f.text.IsEmpty() && len(f.fields) == 0 }
+
+func (f *partFilter) neededFields() (names []string) {
+	if !f.text.IsEmpty() {
+		return nil
+	}
+	for _, field := range f.fields {
+		name, ok := field.Member()
+		if !ok {
+			return nil
+		}
+		names = append(names, name)
+	}
+	return names
+}
 
 func newFilter(r *request, topic string) (*filter, error) {
 	headerName, headerValue, _ := strings.Cut(r.Query.Get("header"), "=")
@@ -47,6 +62,7 @@ func newFilter(r *request, topic string) (*filter, error) {
 			return nil, err
 		}
 	}
+	f.key.needed, f.value.needed = f.key.neededFields(), f.value.neededFields()
 	var fromErr, toErr error
 	f.from, fromErr = r.timeParameter("from", math.MinInt64)
 	f.to, toErr = r.timeParameter("to", math.MaxInt64)
@@ -89,13 +105,15 @@ func (f *filter) matches(ctx context.Context, rec *kafkaquery.Record) bool {
 		return true
 	case rec.Control:
 		return f.key.isEmpty() && f.value.isEmpty()
-	case !f.key.isEmpty() && !f.matchesPart(f.key, f.view.key(ctx)):
+	case !f.key.isEmpty() && !f.matchesPart(ctx, &f.key, &f.view.keyPart):
 		return false
 	}
-	return f.value.isEmpty() || f.matchesPart(f.value, f.view.value(ctx))
+	return f.value.isEmpty() || f.matchesPart(ctx, &f.value, &f.view.valuePart)
 }
 
-func (f *filter) matchesPart(wanted partFilter, p *part) bool {
+// matchesPart decodes only the fields that the conditions need, because most records are never shown.
+func (f *filter) matchesPart(ctx context.Context, wanted *partFilter, p *part) bool {
+	f.view.decode(ctx, p, wanted.needed)
 	found := wanted.text.In(p.data)
 	for _, field := range wanted.fields {
 		found = found && field.In(p.json())

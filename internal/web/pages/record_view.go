@@ -25,7 +25,8 @@ type part struct {
 	err    error           // why it was not decoded, although it seems to name a schema
 
 	decoder *schemaquery.Decoder // nil if no registry applies
-	pending bool                 // the decoder has not seen data yet
+	encoded []byte               // what the decoder reads
+	pending bool                 // the decoder has not run yet, or has left fields out of data
 }
 
 func newRecordView(r *request, topic string) *recordView {
@@ -42,17 +43,23 @@ func (v *recordView) load(rec *kafkaquery.Record) {
 	if !v.raw {
 		rec = decodeInternal(v.topic, rec)
 	}
-	v.keyPart = part{data: rec.Key, decoder: v.keyPart.decoder, pending: !rec.Control}
-	v.valuePart = part{data: rec.Value, decoder: v.valuePart.decoder, pending: !rec.Control}
+	v.keyPart.load(rec.Key, rec.Control)
+	v.valuePart.load(rec.Value, rec.Control)
 }
 
-func (v *recordView) key(ctx context.Context) *part   { return v.decode(ctx, &v.keyPart) }
-func (v *recordView) value(ctx context.Context) *part { return v.decode(ctx, &v.valuePart) }
+func (p *part) load(data []byte, isControl bool) {
+	p.data, p.schema, p.err = data, schemaquery.Ref{}, nil
+	p.encoded, p.pending = data, !isControl
+}
 
-func (v *recordView) decode(ctx context.Context, p *part) *part {
+func (v *recordView) key(ctx context.Context) *part   { return v.decode(ctx, &v.keyPart, nil) }
+func (v *recordView) value(ctx context.Context) *part { return v.decode(ctx, &v.valuePart, nil) }
+
+// decode decodes at least the given fields of a part, or all of it if there are none.
+func (v *recordView) decode(ctx context.Context, p *part, fields []string) *part {
 	if p.pending && p.decoder != nil {
-		p.pending = false
-		p.data, p.schema, p.err = p.decoder.Decode(ctx, p.data, v.stored.Headers)
+		p.data, p.schema, p.err = p.decoder.Decode(ctx, p.encoded, v.stored.Headers, fields)
+		p.pending = p.schema.Partial
 	}
 	return p
 }
