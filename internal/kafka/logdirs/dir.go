@@ -57,7 +57,10 @@ type Dir struct {
 	strays     []string // folder names; owned by the caller of SetAside and DeleteOldFolders
 
 	adoptedFutures sync.Map // partitions whose future log must be promoted before their log is opened
-	unreadableIDs  sync.Map // when each read failed that RetryTopicIDs repeats, by ident.TopicPartition
+
+	// unreadableIDs maps an ident.TopicPartition to the time at which reading its topic id first failed. Only a
+	// successful retry removes the entry, so a later failure does not start the retries again.
+	unreadableIDs sync.Map
 
 	// postponed holds the partitions that are placed here but whose log could not be opened yet because of a
 	// transient error (see opening.go). The value is the channel that receives the result of the latest retry,

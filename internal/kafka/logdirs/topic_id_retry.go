@@ -11,8 +11,9 @@ import (
 // In ZooKeeper mode, a replica whose topic id cannot be read is not hosted until the controller names it
 // again. An I/O error can pass by itself, so the read is repeated here.
 
-// topicIDRetryLimit is how long the retries last. A lasting error needs an operator, and the log must not be
-// opened in the middle of that repair. Also, each read of a bad sector can block the disk for seconds.
+// topicIDRetryLimit is how long the retries last after the first failure. A lasting error needs an operator,
+// and a retry must not open the log in the middle of that repair. Also, each read of a bad sector can block
+// the disk for seconds.
 const topicIDRetryLimit = time.Minute
 
 func (d *Dir) noteTopicIDError(name ident.TopicPartition, err error) {
@@ -33,9 +34,7 @@ func (s *Set) RetryTopicIDs(stop <-chan struct{}) {
 			}
 			name, _ := key.(ident.TopicPartition)
 			failedAt, _ := value.(time.Time)
-			if time.Since(failedAt) > topicIDRetryLimit {
-				d.unreadableIDs.Delete(name)
-			} else if d.canReadTopicID(name) {
+			if time.Since(failedAt) <= topicIDRetryLimit && d.canReadTopicID(name) {
 				d.unreadableIDs.Delete(name)
 				s.successfulRetries.Add(1)
 			}

@@ -118,11 +118,16 @@ func TestUnreadableTopicID_ReplicaServesOnceTheErrorPasses(t *testing.T) {
 	})
 }
 
-// The operator copies the folder back, and partition.metadata arrives before the segments.
+// A new controller names the replica again, and the read fails again. Then the operator copies the folder
+// back, and partition.metadata arrives before the segments.
 func TestUnreadableTopicID_FolderIsNotOpenedDuringALaterRepair(t *testing.T) {
 	run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		n := startWithFailingReads(t, c)
 		time.Sleep(2 * time.Minute)
+		session := c.ZooKeeperSession()
+		must(t, session.Delete(t.Context(), znode.ControllerPath, -1))
+		session.Close()
+		time.Sleep(30 * time.Second)
 		must(t, n.Disk.Rename("/data/t-0", "/data/repair"))
 		id, err := vfs.ReadFile(n.Disk, "/data/repair/partition.metadata")
 		must(t, err, n.Disk.MkdirAll("/data/t-0", 0o755), vfs.WriteFile(n.Disk, topicIDFile, id))
