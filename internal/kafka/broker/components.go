@@ -157,7 +157,7 @@ func (b *Broker) initCoordination() {
 		RetryTimeout: c.Node.Duration(setting.AddPartitionsToTxnRetryBackoffMaxMs),
 	})
 	b.sharePersister = sharepartition.NewPersister(sharepartition.PersisterConfig{
-		Config: peers, SubmitLocal: b.submitToShareCoordinator,
+		Config: peers, SubmitLocal: b.submitOwnShareStateRequest,
 		// By default this outlasts the failover of a hung broker, and ends before a client's request.timeout.ms.
 		RetryTimeout: 5 * c.Node.Duration(setting.ShareCoordinatorWriteTimeoutMs),
 		CreateTopic: func(done func()) {

@@ -80,3 +80,20 @@ func TestALaggingImageHidesNoOffset(t *testing.T) {
 		t.Errorf("afterwards: %+v", got)
 	}
 }
+
+func TestNoShareStateIsCreatedForAnUnpublishedTopic(t *testing.T) {
+	f := startWithShares(t, nil)
+	key := share.Key{Group: "g", TopicID: topicID("new")}
+	initialize := func() kerr.Code {
+		answer := make(chan *share.Answer, 1)
+		f.sharePersister.Submit(key, &share.Initialize{Key: key}, func(a *share.Answer) { answer <- a })
+		return (<-answer).Code
+	}
+	if got := initialize(); got != kerr.UnknownTopicOrPartition {
+		t.Errorf("Initialize = %v before the topic is published; want UNKNOWN_TOPIC_OR_PARTITION", got)
+	}
+	f.topic("new", 1)
+	if got := initialize(); got != kerr.None {
+		t.Errorf("Initialize = %v after the topic is published; want NONE", got)
+	}
+}

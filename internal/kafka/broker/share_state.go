@@ -86,6 +86,15 @@ func (b *Broker) submitShareStateRequest(q *shareStateRequest, done func(*share.
 	}
 }
 
+// submitOwnShareStateRequest passes a request of this broker to its own share coordinator.
+//
+// The group coordinator can know a topic before this broker has published it. The state of such a topic is
+// refused, as it is for another broker, because the cleanup would take the topic for a deleted one.
+func (b *Broker) submitOwnShareStateRequest(key *share.Key, in share.Input, done func(*share.Answer)) {
+	_, createsState := in.(*share.Initialize)
+	b.submitShareStateRequest(&shareStateRequest{key: *key, in: in, mustExist: createsState}, done)
+}
+
 // initializeShareState asks the share coordinators to initialize the state of a group's partitions, and then
 // reports the results to the group coordinator. done gets a result for each partition, in order. If the group
 // coordinator returns an error, the partitions that were initialized get that error.
