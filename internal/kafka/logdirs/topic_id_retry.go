@@ -13,7 +13,7 @@ import (
 
 // topicIDRetryLimit is how long the retries last after the first failure. A lasting error needs an operator,
 // and a retry must not open the log in the middle of that repair. Also, each read of a bad sector can block
-// the disk for seconds.
+// the disk for seconds. Any LeaderAndIsr request can still open the log, so a restore needs a stopped broker.
 const topicIDRetryLimit = time.Minute
 
 func (d *Dir) noteTopicIDError(name ident.TopicPartition, err error) {

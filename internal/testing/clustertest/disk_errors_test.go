@@ -138,8 +138,7 @@ func TestDiskError_UnreadableEpochFileOnTheLeader(t *testing.T) {
 func startWithBadSector(c *Cluster, n *Node, path string) {
 	armed := make(chan struct{})
 	n.CrashAt = func(vfstest.Op, string) Crash { <-armed; return NoCrash }
-	n.Launch()
-	n.Faults().Fail(vfstest.OpRead, path, 1, vfstest.Fault{Err: syscall.EIO, Forever: true})
+	n.LaunchFailing(vfstest.OpRead, path, 1, vfstest.Fault{Err: syscall.EIO, Forever: true})
 	close(armed)
 	c.must(n.AwaitStarted())
 	n.CrashAt = nil

@@ -115,8 +115,7 @@ func TestCatchUp_SyncedLeaderRemembersALossWhenItRetriesToOpenItsLog(t *testing.
 		last.Disk = last.Disk.AfterPowerLoss(0)
 		// The first segment now ends before the second begins, without any invalid bytes.
 		c.must(vfs.WriteFile(last.Disk, "/data/t-0/00000000000000000005.log", nil))
-		last.Launch()
-		last.Faults().Fail(vfstest.OpRename, "t-0/", 1, vfstest.Fault{Err: syscall.ENOSPC})
+		last.LaunchFailing(vfstest.OpRename, "t-0/", 1, vfstest.Fault{Err: syscall.ENOSPC})
 		c.must(last.AwaitStarted())
 		c.Start()
 		awaitLogged(c, last, "partition waits for an operator")

@@ -13,8 +13,7 @@ import (
 
 // launchWithoutRoomForDoubts starts a node that cannot open its file of doubts from the nth time on.
 func launchWithoutRoomForDoubts(c *Cluster, n *Node, nth int) {
-	n.Launch()
-	n.Faults().Fail(vfstest.OpOpen, ".kalda_doubt", nth, vfstest.Fault{Err: syscall.ENOSPC, Forever: true})
+	n.LaunchFailing(vfstest.OpOpen, ".kalda_doubt", nth, vfstest.Fault{Err: syscall.ENOSPC, Forever: true})
 	c.must(n.AwaitStarted())
 	time.Sleep(20 * time.Second)
 }
@@ -82,8 +81,7 @@ func TestMove_PromotionOfAnAbandonedFutureLogIsRetried(t *testing.T) {
 	runInMode(t, modeNoELR, func(t *testing.T, c *Cluster) {
 		restartBrokersWith(c, syncEveryRecord)
 		n := leaveOnlyAShortFutureLog(c)
-		n.Launch()
-		n.Faults().Fail(vfstest.OpRename, "t-0", 1, vfstest.Fault{Err: syscall.ENOSPC})
+		n.LaunchFailing(vfstest.OpRename, "t-0", 1, vfstest.Fault{Err: syscall.ENOSPC})
 		c.must(n.AwaitStarted())
 		c.Start()
 		wantLog(t, c, "a", "b")

@@ -33,8 +33,7 @@ func TestLogDirs_UnreadableOlderTopicDoesNotReplaceAnOfflineLog(t *testing.T) {
 				time.Sleep(time.Minute)
 				n.Stop()
 				idFile, repair := leaveOlderTopic(c, n), breakDir(c, n, "/two")
-				n.Launch()
-				n.Faults().Fail(vfstest.OpOpen, idFile, 2, vfstest.Fault{Err: syscall.ENFILE, Forever: true})
+				n.LaunchFailing(vfstest.OpOpen, idFile, 2, vfstest.Fault{Err: syscall.ENFILE, Forever: true})
 				time.Sleep(lasts)
 				n.Faults().ClearRules()
 				c.must(n.AwaitStarted())
@@ -64,11 +63,12 @@ func TestLogDirs_UnreadableTopicIDsShareOneDeadline(t *testing.T) {
 			c.Produce(fmt.Sprint("u", i), 0, "a")
 		}
 		n.Stop()
-		n.Launch()
-		for i := range topics {
-			idFile := fmt.Sprintf("/u%d-0/partition.metadata", i)
-			n.Faults().Fail(vfstest.OpOpen, idFile, 2, vfstest.Fault{Err: syscall.ENFILE, Forever: true})
-		}
+		n.LaunchWithFaults(func(faults *vfstest.Faults) {
+			for i := range topics {
+				idFile := fmt.Sprintf("/u%d-0/partition.metadata", i)
+				faults.Fail(vfstest.OpOpen, idFile, 2, vfstest.Fault{Err: syscall.ENFILE, Forever: true})
+			}
+		})
 		time.Sleep(10 * time.Second)
 		n.Terminate()
 		time.Sleep(2 * time.Minute)
@@ -89,8 +89,7 @@ func TestLogDirs_UnreadableCopyIsNotReplacedByAnOlderTopic(t *testing.T) {
 				c.must(n.Disk.Rename("/one/t-0", copied))
 				leaveOlderTopic(c, n)
 				n.AcceptLosses()
-				n.Launch()
-				n.Faults().Fail(vfstest.OpOpen, copied+"/partition.metadata", nth, vfstest.Fault{Err: syscall.ENFILE})
+				n.LaunchFailing(vfstest.OpOpen, copied+"/partition.metadata", nth, vfstest.Fault{Err: syscall.ENFILE})
 				c.must(n.AwaitStarted())
 				wantValues(t, c.Consume("t", 0), "a")
 			})
@@ -110,8 +109,7 @@ func TestLogDirs_UnreadableOlderTopicDoesNotExcuseAMissingLog(t *testing.T) {
 				n.Stop()
 				idFile := leaveOlderTopic(c, n)
 				c.must(n.Disk.Rename(missing, "/away"))
-				n.Launch()
-				n.Faults().Fail(vfstest.OpOpen, idFile, 1, vfstest.Fault{Err: syscall.EIO})
+				n.LaunchFailing(vfstest.OpOpen, idFile, 1, vfstest.Fault{Err: syscall.EIO})
 				if started := n.AwaitStarted() == nil; started == (missing == "/two") {
 					t.Fatalf("started: %t", started)
 				} else if started {
@@ -138,8 +136,7 @@ func TestLogDirs_UnreadableCopyOfAnOlderTopicIsNotAdopted(t *testing.T) {
 				leaveOlderTopic(c, n)
 				c.must(n.Disk.Rename("/one/t-0", "/one"+suffix))
 				n.AcceptLosses()
-				n.Launch()
-				n.Faults().Fail(vfstest.OpOpen, "/one"+suffix+"/partition.metadata", 2, vfstest.Fault{Err: errno, Forever: true})
+				n.LaunchFailing(vfstest.OpOpen, "/one"+suffix+"/partition.metadata", 2, vfstest.Fault{Err: errno, Forever: true})
 				time.Sleep(15 * time.Second)
 				n.Faults().ClearRules()
 				c.must(n.AwaitStarted())
@@ -163,8 +160,7 @@ func TestLogDirs_UnreadableStrayCountsAsAMissingLog(t *testing.T) {
 		n.Stop()
 		c.must(n.Disk.Rename("/one/t-0", stray))
 		c.must(vfs.WriteFile(n.Disk, "/one/recovery-point-offset-checkpoint", []byte("0\n0\n")))
-		n.Launch()
-		n.Faults().Fail(vfstest.OpOpen, stray+"/partition.metadata", 1, vfstest.Fault{Err: syscall.EIO})
+		n.LaunchFailing(vfstest.OpOpen, stray+"/partition.metadata", 1, vfstest.Fault{Err: syscall.EIO})
 		c.must(n.AwaitStarted())
 		wantReplicaOfflineAndStop(t, n)
 		c.must(n.Disk.Rename(stray, "/one/t-0"))

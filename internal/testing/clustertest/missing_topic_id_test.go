@@ -40,8 +40,7 @@ func wantReplacedTopicOnBroker3(t *testing.T, c *Cluster) {
 func startWithFault(c *Cluster, n *Node, op vfstest.Op, path string, err error) {
 	armed := make(chan struct{})
 	n.CrashAt = func(vfstest.Op, string) Crash { <-armed; return NoCrash }
-	n.Launch()
-	n.Faults().Fail(op, path, 1, vfstest.Fault{Err: err})
+	n.LaunchFailing(op, path, 1, vfstest.Fault{Err: err})
 	close(armed)
 	c.must(n.AwaitStarted())
 	n.CrashAt = nil

@@ -19,8 +19,7 @@ import (
 func restartWithUnopenedLog(c *Cluster, n *Node, cause error) {
 	c.t.Helper()
 	n.Kill()
-	n.Launch()
-	n.Faults().Fail(vfstest.OpOpen, "t-0/00000000000000000000.index", 1, vfstest.Fault{Err: cause, Forever: true})
+	n.LaunchFailing(vfstest.OpOpen, "t-0/00000000000000000000.index", 1, vfstest.Fault{Err: cause, Forever: true})
 	awaitLogged(c, n, "cannot open a log yet")
 	c.must(n.AwaitStarted())
 	time.Sleep(2 * time.Minute)
@@ -159,8 +158,7 @@ func TestPostponedLog_KeepsItsHighWatermark(t *testing.T) {
 func restartCleanlyWithUnopenedLog(c *Cluster, n *Node) {
 	c.t.Helper()
 	n.Stop()
-	n.Launch()
-	n.Faults().Fail(vfstest.OpReadDir, "/t-0", 2, vfstest.Fault{Err: syscall.EMFILE, Forever: true})
+	n.LaunchFailing(vfstest.OpReadDir, "/t-0", 2, vfstest.Fault{Err: syscall.EMFILE, Forever: true})
 	awaitLogged(c, n, "cannot open a log yet")
 	c.must(n.AwaitStarted())
 	time.Sleep(time.Minute)
@@ -209,9 +207,8 @@ func TestPostponedLog_OfACoordinator(t *testing.T) {
 		o.AddOffset("t", 0, 7, -1)
 		c.Eventually(func(ctx context.Context) error { return c.Admin().CommitAllOffsets(ctx, "g", o) })
 		n.Kill()
-		n.Launch()
 		const index = "offsets-0/00000000000000000000.index"
-		n.Faults().Fail(vfstest.OpOpen, index, 1, vfstest.Fault{Err: syscall.EMFILE, Forever: true})
+		n.LaunchFailing(vfstest.OpOpen, index, 1, vfstest.Fault{Err: syscall.EMFILE, Forever: true})
 		awaitLogged(c, n, "cannot open a log yet")
 		c.must(n.AwaitStarted())
 		time.Sleep(time.Minute)

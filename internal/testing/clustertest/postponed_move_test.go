@@ -54,8 +54,7 @@ func produceWithOwnKey(c *Cluster, value string) {
 func TestPostponedLog_OfAnInterruptedMoveDoesNotStopTheNextStart(t *testing.T) {
 	t.Parallel()
 	interruptMoveOfLastReplica(t, vfstest.OpRemove, "delete", func(t *testing.T, c *Cluster, n *Node) {
-		n.Launch()
-		n.Faults().Fail(vfstest.OpOpen, "t-0/00000000000000000000.index", 1,
+		n.LaunchFailing(vfstest.OpOpen, "t-0/00000000000000000000.index", 1,
 			vfstest.Fault{Err: syscall.EMFILE, Forever: true})
 		awaitLogged(c, n, "cannot open a log yet")
 		c.must(n.AwaitStarted())

@@ -63,6 +63,19 @@ func (n *Node) Start() {
 
 // Launch starts the node in the background, unless it is running.
 func (n *Node) Launch() {
+	n.cluster.t.Helper()
+	n.LaunchWithFaults(func(*vfstest.Faults) {})
+}
+
+// LaunchFailing is LaunchWithFaults for one call of vfstest.Faults.Fail.
+func (n *Node) LaunchFailing(op vfstest.Op, part string, nth int, fault vfstest.Fault) {
+	n.cluster.t.Helper()
+	n.LaunchWithFaults(func(faults *vfstest.Faults) { faults.Fail(op, part, nth, fault) })
+}
+
+// LaunchWithFaults is Launch with faults that apply from the first file operation on. A fault that is added
+// after Launch may miss the operations that the process has already made.
+func (n *Node) LaunchWithFaults(addFaults func(*vfstest.Faults)) {
 	c := n.cluster
 	c.t.Helper()
 	if n.Running() {
@@ -79,6 +92,7 @@ func (n *Node) Launch() {
 		host: c.Net.Host(n.Host), disk: vfstest.NewFaults(unlockedFS{disk}), files: n.Disk,
 		resumeDisk: func() {}, started: make(chan struct{}), exited: make(chan struct{}),
 	}
+	addFaults(p.disk)
 	var running context.Context
 	p.alive, p.crash = context.WithCancel(context.Background())
 	running, p.stop = context.WithCancel(p.alive)

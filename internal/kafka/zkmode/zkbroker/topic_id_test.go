@@ -31,8 +31,7 @@ func runWithUnreadableTopicID(t *testing.T, whileStopped, check func(*testing.T,
 					c.Produce("t", 0, "a")
 					n.Stop()
 					whileStopped(t, c)
-					n.Launch()
-					n.Faults().Fail(vfstest.OpOpen, topicIDFile, nth, vfstest.Fault{Err: errno})
+					n.LaunchFailing(vfstest.OpOpen, topicIDFile, nth, vfstest.Fault{Err: errno})
 					must(t, n.AwaitStarted())
 					time.Sleep(time.Minute)
 					if errno == syscall.EIO && !n.Running() { // Its only directory has failed.
@@ -84,8 +83,7 @@ func TestUnreadableTopicID_IsReadAgainWhenDescriptorsAreFree(t *testing.T) {
 		c.CreateTopicOn("t", []int32{1})
 		c.Produce("t", 0, "a")
 		n.Stop()
-		n.Launch()
-		n.Faults().Fail(vfstest.OpOpen, topicIDFile, 3, vfstest.Fault{Err: syscall.ENFILE, Forever: true})
+		n.LaunchFailing(vfstest.OpOpen, topicIDFile, 3, vfstest.Fault{Err: syscall.ENFILE, Forever: true})
 		time.Sleep(2 * time.Minute)
 		n.Faults().ClearRules()
 		must(t, n.AwaitStarted())
@@ -100,8 +98,7 @@ func startWithFailingReads(t *testing.T, c *clustertest.Cluster) *clustertest.No
 	c.CreateTopicOn("t", []int32{1})
 	c.Produce("t", 0, "a")
 	n.Stop()
-	n.Launch()
-	n.Faults().Fail(vfstest.OpRead, topicIDFile, 3, vfstest.Fault{Err: syscall.EIO, Forever: true})
+	n.LaunchFailing(vfstest.OpRead, topicIDFile, 3, vfstest.Fault{Err: syscall.EIO, Forever: true})
 	must(t, n.AwaitStarted())
 	return n
 }
