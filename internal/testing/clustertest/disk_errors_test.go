@@ -136,12 +136,8 @@ func TestDiskError_UnreadableEpochFileOnTheLeader(t *testing.T) {
 }
 
 func startWithBadSector(c *Cluster, n *Node, path string) {
-	armed := make(chan struct{})
-	n.CrashAt = func(vfstest.Op, string) Crash { <-armed; return NoCrash }
 	n.LaunchFailing(vfstest.OpRead, path, 1, vfstest.Fault{Err: syscall.EIO, Forever: true})
-	close(armed)
 	c.must(n.AwaitStarted())
-	n.CrashAt = nil
 }
 
 func TestDiskError_CopiesDoNotFillTheDisk(t *testing.T) {

@@ -38,12 +38,8 @@ func wantReplacedTopicOnBroker3(t *testing.T, c *Cluster) {
 
 // startWithFault starts a node whose first such operation on path fails.
 func startWithFault(c *Cluster, n *Node, op vfstest.Op, path string, err error) {
-	armed := make(chan struct{})
-	n.CrashAt = func(vfstest.Op, string) Crash { <-armed; return NoCrash }
 	n.LaunchFailing(op, path, 1, vfstest.Fault{Err: err})
-	close(armed)
 	c.must(n.AwaitStarted())
-	n.CrashAt = nil
 }
 
 const dataIDFile = "/data/t-0/partition.metadata"
